@@ -3,6 +3,7 @@
 
 #include "consensus/service/key_holder.h"
 #include "engine/object/object.h"
+#include "engine/volume/volume_heir.h"
 
 #include <stdio.h>
 #include <unistd.h>
@@ -63,11 +64,13 @@ static enum vs_err VS_MUST_USE check_history(struct service *s, uint64_t session
 }
 
 /* VS_ERR_NXIO: the certificate names a volume that does not exist. */
-static enum vs_err VS_MUST_USE confine(struct connection *c, const struct session *session)
+static enum vs_err VS_MUST_USE confine(struct connection *c, struct session *session)
 {
 	struct service *s = c->service;
 	enum vs_err err = node_barrier(s->cfg.node);
 
+	if (!err)
+		err = volume_heir_follow(s->keys, &session->peer.volume);
 	/* Before the record is read, so that a deletion either shows or closes the connection. */
 	mutex_lock(&s->mutex);
 	(void)volume_view_init(&c->confinement.view, s->keys, s->keys,

@@ -24,21 +24,26 @@ static void *grow(struct inventory *v, void *array, size_t count, size_t *cap, s
 	return array;
 }
 
-void inventory_add(void *inventory, const char *name, uint64_t len)
+void inventory_add(struct inventory *v, const char *name, uint64_t len, bool is_archived,
+		   uint64_t stored_s)
 {
-	struct inventory *v = inventory;
 	struct backup_id id;
 	uint64_t nonce;
 
 	if (manifest_part_name_parse(v->tier, name, &nonce)) {
 		v->part = grow(v, v->part, v->part_count, &v->part_cap, sizeof *v->part);
 		if (!v->failed)
-			v->part[v->part_count++] = (struct listed_part){nonce, len, false};
+			v->part[v->part_count++] =
+				(struct listed_part){nonce, len, is_archived, false};
 	} else if (manifest_name_parse(name, &id) && (!v->tier || id.tier == v->tier) && len &&
 		   len <= MANIFEST_BYTES_MAX) {
+		if (v->backup_count && !memcmp(&v->backup[v->backup_count - 1].id, &id, sizeof id))
+			v->backup_count--;
 		v->backup = grow(v, v->backup, v->backup_count, &v->backup_cap, sizeof *v->backup);
 		if (!v->failed)
-			v->backup[v->backup_count++] = (struct listed_backup){id, (uint32_t)len};
+			v->backup[v->backup_count++] =
+				(struct listed_backup){id, (uint32_t)len, is_archived, false,
+						       stored_s};
 	}
 }
 

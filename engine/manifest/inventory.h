@@ -11,10 +11,14 @@
 struct listed_backup {
 	struct backup_id id;
 	uint32_t object_len;
+	bool is_archived;  /* as in struct objstore_listing */
+	bool is_expired;   /* for the caller */
+	uint64_t stored_s; /* as in struct objstore_listing */
 };
 
 struct listed_part {
 	uint64_t nonce, object_len;
+	bool is_archived;
 	bool used; /* for the caller */
 };
 
@@ -28,8 +32,10 @@ struct inventory {
 };
 
 void inventory_fini(struct inventory *v);
-/* Add an object, unless it is none of the tier's backups. */
-void inventory_add(void *inventory, const char *name, uint64_t len);
+/* Add an object, unless it is none of the tier's backups.  A repeated manifest replaces the last.
+ */
+void inventory_add(struct inventory *v, const char *name, uint64_t len, bool is_archived,
+		   uint64_t stored_s);
 /* Call after the last object.  Sorts the backups by tier and number.  VS_ERR_NOMEM. */
 enum vs_err VS_MUST_USE inventory_finish(struct inventory *v);
 /* By nonce; NULL if it was not listed. */

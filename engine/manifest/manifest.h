@@ -1,5 +1,5 @@
 /*
- * manifest: the objects of a metadata backup in a bucket.
+ * manifest: the objects of a backup in a repository.
  *
  * A backup is a transfer in parts (transfer.h), and a manifest that lists them in order.  Backups
  * share the parts that did not change, but none needs another's manifest.  The manifest is

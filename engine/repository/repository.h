@@ -1,97 +1,87 @@
 /*
- * repository: the scheduled backups in a bucket or directory.
+ * repository: the backups in a bucket or directory, which are manifests and parts (manifest.h).
  *
- * Its objects have the names and formats of the tier's metadata backups (manifest.h), with the
- * schedule's series in place of the tier's id.  A manifest lists these parts:
+ * Scheduled backups and the tier's metadata backups are both listed, read, checked and deleted
+ * here, and written by backup_writer.h.  They differ in what their parts hold, and in who decides
+ * which are kept.  A manifest is written after its parts, and deleted before them (E48).
  *
- *   the head of a transfer and its index (ranges.h), without frames, in as many parts as they need
- *   for each range that has keys, a part with its frames (transfer_export_range)
- *   behind that of a thinned range, the earlier part that has the data of its BASE frames
- *
- * A backup lists the parts of the one before for the ranges that have not changed.  So it costs as
- * much as the change, yet needs no other manifest, and any backup can expire.  The manifest is
- * written last and deleted first.  Only one writer may work on a series at a time (schedule.h).
- *
- * All functions block, and repeat a request a few times after VS_ERR_TIER_DOWN.  Besides the errors
- * of objstore.h they return VS_ERR_NOMEM and VS_ERR_INTR.
+ * All functions block.  Besides the errors of objstore.h they return VS_ERR_NOMEM and VS_ERR_INTR,
+ * and VS_ERR_BAD_SNAPSHOT for an object that is missing or damaged.
  *
  * Thread rule: one thread per object.
  */
 #ifndef VS_ENGINE_REPOSITORY_H
 #define VS_ENGINE_REPOSITORY_H
 
-#include "engine/repository/schedule.h"
+#include "engine/manifest/inventory.h"
 #include "engine/store/store.h"
-#include "engine/transfer/backup_stream.h"
+#include "engine/tier/pack/objstore.h"
 
-/* Set the first three fields, and zero the rest. */
+#define REPOSITORY_THREADS_MAX 16u
+
+/* Set the fields before the inventory, and zero the rest. */
 struct repository {
 	struct objstore *objects;
-	const struct keyring *keys; /* may be NULL */
-	const struct vs_progress *progress;
+	const struct keyring *keys;         /* may be NULL */
+	const struct vs_progress *progress; /* may be NULL */
+	/* A request is repeated for so long after VS_ERR_TIER_DOWN; less until one was answered. */
+	uint32_t patience_ms;
+	uint32_t threads; /* that send requests at the same time; 0: only the caller's */
 	struct inventory inventory;
-	struct listed_backup newest; /* of all series, if the chosen one is empty; else all zero */
-	char why[OBJSTORE_WHY_MAX];  /* of the last request or object that failed */
+	bool has_answered;
+	char why[OBJSTORE_WHY_MAX]; /* of the last request or object that failed */
 };
+
+/* Frees the inventory, and closes the objects. */
+void repository_fini(struct repository *r);
+/* VS_ERR_INTR if the progress says so. */
+enum vs_err VS_MUST_USE repository_step(struct repository *r, uint64_t done, uint64_t total);
 
 /* Fill the inventory with the backups of all series. */
 enum vs_err VS_MUST_USE repository_list(struct repository *r);
-/* Afterwards: keep only those of one series, and add its parts. */
+/* Replace its parts by those of one series, to which all later calls refer. */
+enum vs_err VS_MUST_USE repository_list_parts(struct repository *r, uint64_t series);
+/* The same, and drop the backups of other series from it. */
 enum vs_err VS_MUST_USE repository_choose_series(struct repository *r, uint64_t series);
-/*
- * Write, read and delete the small object REPOSITORY_PROBE.  VS_ERR_LOOP: is_own, which is called
- * while it exists, has found it in the store that is to be backed up.
- */
-#define REPOSITORY_PROBE "probe"
-enum vs_err VS_MUST_USE repository_probe(struct repository *r, bool (*is_own)(void *arg),
-					 void *arg);
-void repository_fini(struct repository *r);
 
-/* --- reading --- */
+/* The object is read back if `compares`, or if the server has not verified it. */
+enum vs_err VS_MUST_USE repository_put(struct repository *r, const char *name, struct bytes data,
+				       bool compares);
+enum vs_err VS_MUST_USE repository_remove(struct repository *r, const char *name);
 
-struct stored_backup {
-	struct repository *repository;
-	struct backup_id id;
-	struct manifest manifest;
-	struct frame_head head;
-	struct ranges index;
-	size_t *first_part; /* for each range, its place in the manifest */
-};
+/* Call manifest_fini after an error too.  VS_ERR_NO_KEY, _NEWER_FORMAT. */
+enum vs_err VS_MUST_USE repository_get_manifest(struct repository *r,
+						const struct listed_backup *listed,
+						struct manifest *out);
+/* The verified content, which the caller frees; out may be NULL.  The same errors. */
+enum vs_err VS_MUST_USE repository_get_part(struct repository *r, uint64_t series,
+					    const struct manifest_part *part, struct blob *out);
+/* Read its first byte. */
+enum vs_err VS_MUST_USE repository_touch_part(struct repository *r, uint64_t series,
+					      const struct manifest_part *part);
+/* Whether the listing has shown that part, whole and ready to be read. */
+bool repository_has_part(const struct repository *r, const struct manifest_part *part);
 
-/*
- * Read the manifest and the index.  Call stored_backup_fini after an error too.  VS_ERR_NO_KEY,
- * _NEWER_FORMAT; VS_ERR_BAD_SNAPSHOT: an object is missing or damaged.
- */
-enum vs_err VS_MUST_USE stored_backup_open(struct repository *r, const struct listed_backup *listed,
-					   struct stored_backup *out);
-void stored_backup_fini(struct stored_backup *b);
-/* It reads only the parts that the sink wants. */
-struct backup_stream stored_backup_stream(struct stored_backup *b);
-
-/* --- writing (repository_write.c); choose the series first --- */
-
-struct repository_job {
-	struct store *store;
-	const struct store_pin *pin;
-	struct backup_id id; /* its number is above those in the inventory */
-	uint64_t key_id;     /* 0: do not encrypt */
-	bool is_plain;       /* it may do that although the backup before it is encrypted */
-	/* Results. */
-	uint64_t written_bytes, lost_chunks;
-	struct listed_backup listed;
-};
+/* Whether an error of those functions lies with the object, so that trying again does not help. */
+static inline bool repository_is_unusable(enum vs_err err)
+{
+	return err == VS_ERR_NOENT || err == VS_ERR_BAD_SNAPSHOT || err == VS_ERR_NO_KEY ||
+	       err == VS_ERR_NEWER_FORMAT;
+}
 
 /*
- * Write a backup.  Damaged chunks are left out.  VS_ERR_NO_KEY: without is_plain, it would end the
- * encryption of the series, or begin a plain one after an encrypted backup.  Also the errors of
- * transfer_export_read.
+ * Check that a backup has all its parts.  It reads those with nonces from first to last, and those
+ * that the listing lacks.  A part that has passed is `used`, and is not read again.
  */
-enum vs_err VS_MUST_USE repository_write(struct repository *r, struct repository_job *job);
+enum vs_err VS_MUST_USE repository_check(struct repository *r, const struct listed_backup *listed,
+					 uint64_t first, uint64_t last);
+
 /*
- * Delete the backups that have expired once the job has added its own, and the listed parts that no
- * backup has.  Without a job, only such parts.
+ * These delete the manifests of the backups that are marked as expired, and the listed parts that
+ * no backup in the inventory has.  VS_ERR_TIER_REFUSED: some objects remain, and so do their
+ * backups in the inventory.  No part is deleted while a manifest cannot be read.
  */
-enum vs_err VS_MUST_USE repository_prune(struct repository *r, const struct backup_schedule *s,
-					 const struct repository_job *job);
+enum vs_err VS_MUST_USE repository_remove_expired(struct repository *r);
+enum vs_err VS_MUST_USE repository_remove_unused(struct repository *r);
 
 #endif

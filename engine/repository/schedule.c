@@ -2,13 +2,16 @@
 
 #include "engine/base/assert.h"
 
+#include <stdio.h>
+
 #define KEY "Sbackup-schedule"
-#define VERSION 1u
+#define VERSION 2u
 #define HOUR_S 3600u
 #define MONDAY_OFFSET_S (72 * HOUR_S) /* 1970 began on a Thursday */
-#define OVERDUE_SLACK_S 30u           /* allows for an election, and for clocks that differ */
+#define UNVERIFIED_S (UINT64_C(31) * 24 * HOUR_S)
+#define OVERDUE_SLACK_S 30u /* allows for an election, and for clocks that differ */
 
-enum { VIRTUAL_HOST = 1, PLAIN = 2, RUNNING = 4, REQUESTED = 8 };
+enum { VIRTUAL_HOST = 1, PLAIN = 2, RUNNING = 4, REQUESTED = 8, DOUBTED = 16 };
 
 const char *backup_period_name(enum backup_period period)
 {
@@ -27,9 +30,13 @@ static void write_text(struct writer *w, const char *text)
 
 static void encode(const struct backup_schedule *s, struct writer *w)
 {
-	writer_u8(w, VERSION);
+	const struct backup_checks *c = &s->checks;
+	const bool has_checks = c->salt || c->grants || c->round_s || *c->barred_why;
+
+	writer_u8(w, has_checks ? VERSION : 1);
 	writer_u8(w, (s->place.virtual_host ? VIRTUAL_HOST : 0) | (s->is_plain ? PLAIN : 0) |
-			     (s->is_running ? RUNNING : 0) | (s->is_requested ? REQUESTED : 0));
+			     (s->is_running ? RUNNING : 0) | (s->is_requested ? REQUESTED : 0) |
+			     (s->is_doubted ? DOUBTED : 0));
 	writer_le64(w, s->series);
 	writer_le64(w, s->number);
 	writer_le64(w, s->written);
@@ -44,6 +51,16 @@ static void encode(const struct backup_schedule *s, struct writer *w)
 	write_text(w, s->place.region);
 	write_text(w, s->key_file);
 	write_text(w, s->error);
+	if (has_checks) {
+		writer_le64(w, c->salt);
+		writer_le64(w, c->grants);
+		writer_le64(w, c->verified_s);
+		writer_le64(w, c->round_s);
+		writer_le64(w, c->round_of_s);
+		writer_le64(w, c->cursor);
+		writer_le32(w, c->barred_node);
+		write_text(w, c->barred_why);
+	}
 	vs_assert(!w->bad);
 }
 
@@ -60,15 +77,18 @@ static void read_text(struct reader *r, char *out, size_t cap)
 static enum vs_err decode(struct bytes value, struct backup_schedule *out)
 {
 	struct reader r = reader_of(value.p, value.len);
+	struct backup_checks *c = &out->checks;
+	const uint8_t version = reader_u8(&r);
 	uint8_t flags;
 
-	if (reader_u8(&r) > VERSION)
+	if (version > VERSION)
 		return VS_ERR_NEWER_FORMAT;
 	flags = reader_u8(&r);
 	out->place.virtual_host = (flags & VIRTUAL_HOST) != 0;
 	out->is_plain = flags & PLAIN;
 	out->is_running = flags & RUNNING;
 	out->is_requested = flags & REQUESTED;
+	out->is_doubted = flags & DOUBTED;
 	out->series = reader_le64(&r);
 	out->number = reader_le64(&r);
 	out->written = reader_le64(&r);
@@ -83,6 +103,16 @@ static enum vs_err decode(struct bytes value, struct backup_schedule *out)
 	read_text(&r, out->place.region, sizeof out->place.region);
 	read_text(&r, out->key_file, sizeof out->key_file);
 	read_text(&r, out->error, sizeof out->error);
+	if (version == VERSION) {
+		c->salt = reader_le64(&r);
+		c->grants = reader_le64(&r);
+		c->verified_s = reader_le64(&r);
+		c->round_s = reader_le64(&r);
+		c->round_of_s = reader_le64(&r);
+		c->cursor = reader_le64(&r);
+		c->barred_node = reader_le32(&r);
+		read_text(&r, c->barred_why, sizeof c->barred_why);
+	}
 	return reader_done(&r) ? VS_OK : VS_ERR_CORRUPT_VALUE;
 }
 
@@ -158,6 +188,12 @@ void backup_schedule_clear(struct backup_schedule *s)
 	*s = off;
 }
 
+void backup_schedule_bar(struct backup_schedule *s, uint32_t node, const char *why)
+{
+	s->checks.barred_node = *why ? node : 0;
+	snprintf(s->checks.barred_why, BACKUP_ERROR_MAX, "%.*s", BACKUP_ERROR_MAX - 1, why);
+}
+
 /* --- time --- */
 
 /* 0 if the period is not in use. */
@@ -204,6 +240,18 @@ bool backup_schedule_is_overdue(const struct backup_schedule *s, uint64_t now_s)
 	return *s->place.url &&
 	       backup_schedule_age_s(s, now_s) >
 		       2 * (uint64_t)backup_schedule_interval_s(s) + OVERDUE_SLACK_S;
+}
+
+uint64_t backup_schedule_verified_age_s(const struct backup_schedule *s, uint64_t now_s)
+{
+	const uint64_t from_s = s->checks.verified_s ? s->checks.verified_s : s->since_s;
+
+	return now_s > from_s ? now_s - from_s : 0;
+}
+
+bool backup_schedule_is_unverified(const struct backup_schedule *s, uint64_t now_s)
+{
+	return s->checks.round_s && now_s > s->checks.round_s + UNVERIFIED_S;
 }
 
 static bool begins_period(uint32_t period_s, const struct listed_backup *backups, size_t i)

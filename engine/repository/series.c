@@ -1,5 +1,7 @@
 #include "engine/repository/series.h"
 
+#include <stdlib.h>
+
 #define PREFIX "Sbackup/"
 #define PREFIX_LEN (sizeof PREFIX - 1)
 #define KEY_LEN (PREFIX_LEN + 32)
@@ -103,6 +105,52 @@ enum vs_err series_find_own(struct keyspace *ks, const struct inventory *listed,
 		is_own = true;
 	}
 	return VS_OK;
+}
+
+const struct listed_backup *series_newest(const struct inventory *listed, uint64_t series)
+{
+	const struct listed_backup *newest = NULL;
+
+	for (size_t i = 0; i < listed->backup_count; i++) {
+		const struct listed_backup *b = &listed->backup[i];
+
+		if (series ? b->id.tier == series : !newest || b->id.time_s >= newest->id.time_s)
+			newest = b;
+	}
+	return newest;
+}
+
+bool series_is_absent(const struct backup_schedule *s, const struct inventory *listed)
+{
+	return s->written && s->written_s && !series_newest(listed, s->series);
+}
+
+/* Each jump of the clock makes a backup due, so the counts alone would expire others early. */
+enum vs_err series_mark_expired(struct keyspace *ks, const struct backup_schedule *s,
+				struct inventory *listed, const struct listed_backup *next,
+				size_t *expired)
+{
+	const size_t count = listed->backup_count + (next != NULL);
+	struct listed_backup *all = calloc(count, sizeof *all);
+	bool *is_kept = malloc(count * sizeof *is_kept);
+	const enum vs_err err = all && is_kept ? VS_OK : VS_ERR_NOMEM;
+
+	for (size_t i = 0; !err && i < count; i++)
+		all[i] = next && i == listed->backup_count ? *next : listed->backup[i];
+	if (!err)
+		backup_schedule_retain(s, all, count, is_kept);
+	*expired = 0;
+	for (size_t i = 0; !err && i < listed->backup_count; i++) {
+		const uint64_t lifetime_s = backup_schedule_lifetime_s(s, all, i);
+
+		listed->backup[i].is_expired =
+			!is_kept[i] &&
+			(!lifetime_s || series_has_expired(ks, &all[i].id, lifetime_s));
+		*expired += listed->backup[i].is_expired;
+	}
+	free(all);
+	free(is_kept);
+	return err;
 }
 
 bool series_has_expired(struct keyspace *ks, const struct backup_id *id, uint64_t lifetime_s)

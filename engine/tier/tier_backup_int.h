@@ -7,7 +7,7 @@
 #ifndef VS_ENGINE_TIER_BACKUP_INT_H
 #define VS_ENGINE_TIER_BACKUP_INT_H
 
-#include "engine/manifest/inventory.h"
+#include "engine/repository/repository.h"
 #include "engine/tier/tier_int.h"
 
 /* The ids of TIER_REQUEST records, whose values are numbers of backups. */
@@ -67,16 +67,23 @@ bool tier_backup_lacks_data(struct tier *t, const struct catalog *c);
 bool tier_backup_lags_key(struct tier *t, const struct tier_state *st, const struct catalog *c);
 /* Call before the backup with that number is pinned. */
 enum vs_err VS_MUST_USE tier_backup_note_key(struct tier *t, uint64_t key_id, uint64_t number);
-enum vs_err VS_MUST_USE tier_inventory(struct tier *t, struct inventory *v);
+
+/* The tier's bucket as a repository, whose requests are counted and reported.  It must not move. */
+struct tier_place {
+	struct objstore objects; /* first, since that is what its functions get */
+	struct tier *t;
+	struct repository r;
+};
+
+void tier_place_init(struct tier *t, struct tier_place *p);
+/* The same, and list the backups of that tier.  Call repository_fini after an error too. */
+enum vs_err VS_MUST_USE tier_place_list(struct tier *t, uint64_t tier, struct tier_place *p);
 void tier_manifest_name(uint64_t tier, const struct catalog_entry *e, char name[MANIFEST_NAME_MAX]);
-/* VS_ERR_TIER_REFUSED also if it exists but was not listed, so that its length is unknown. */
-enum vs_err VS_MUST_USE tier_manifest_get(struct tier *t, const struct inventory *v,
-					  const struct catalog_entry *e, struct manifest *out);
-/* Read a part back.  VS_ERR_NOENT, _BAD_SNAPSHOT, _NO_KEY, _TIER_*. */
-enum vs_err VS_MUST_USE tier_part_verify(struct tier *t, uint64_t tier,
-					 const struct manifest_part *part);
-/* Whether that error lies with the manifest, so that trying again does not help. */
-bool tier_manifest_is_unusable(enum vs_err err);
+/* VS_ERR_NOENT; VS_ERR_TIER_REFUSED also if it exists but was not listed, so has no length. */
+enum vs_err VS_MUST_USE tier_place_find(struct tier_place *p, const struct catalog_entry *e,
+					const struct listed_backup **out);
+enum vs_err VS_MUST_USE tier_manifest_get(struct tier_place *p, const struct catalog_entry *e,
+					  struct manifest *out);
 
 /* --- tier_outdated.c --- */
 
@@ -123,9 +130,6 @@ void tier_backups_age(struct tier *t);
 /* Set *next to *c with all backups expired that are no longer wanted. */
 enum vs_err VS_MUST_USE tier_backup_plan(struct tier *t, const struct tier_state *st,
 					 const struct catalog *c, struct catalog *next);
-/* Delete all objects that no kept backup of *planned uses, and update *c. */
-enum vs_err VS_MUST_USE tier_backup_sweep(struct tier *t, const struct tier_state *st,
-					  struct catalog *c, struct catalog *planned);
 
 /* --- tier_scrub.c --- */
 

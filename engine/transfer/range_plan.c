@@ -12,6 +12,8 @@
 #define SMALL_KIB 8u
 #define FRAME_OVERHEAD 64u /* bytes for each chunk, so that the frames of a range fit one part */
 #define CHUNKS_MAX (RANGE_PAIRS_BYTES / CHUNK_FIXED + 1)
+/* A range ends early once in so much data, so that a deletion moves few of the later borders. */
+#define ANCHOR_BYTES (32u << 20)
 #define PROGRESS_RANGES 256u
 
 /* What a scan has found. */
@@ -25,7 +27,7 @@ struct survey {
 	uint32_t chunks;
 	struct bytes unmatched;      /* the hashes of the base behind the last chunk found there */
 	uint64_t first_absent_index; /* of the first chunk that the base lacks */
-	bool is_malformed;
+	bool is_at_anchor, is_malformed;
 };
 
 struct planner {
@@ -78,6 +80,7 @@ static void survey_chunk(struct survey *v, struct bytes key, struct bytes value)
 		vs_assert(v->chunks < CHUNKS_MAX);
 		put_le32(v->hashes + 4 * v->chunks++, hash);
 	}
+	v->is_at_anchor = hash % ANCHOR_BYTES < record.len;
 	v->data_bytes += record.len + FRAME_OVERHEAD;
 	if (v->divides || v->first_absent_index != UINT64_MAX)
 		return;
@@ -93,7 +96,7 @@ static void survey_chunk(struct survey *v, struct bytes key, struct bytes value)
 static bool is_range_full(const struct survey *v)
 {
 	return v->pair_bytes >= RANGE_PAIRS_BYTES ||
-	       v->pair_bytes + v->data_bytes >= RANGE_DATA_BYTES;
+	       v->pair_bytes + v->data_bytes >= RANGE_DATA_BYTES / (v->is_at_anchor ? 2 : 1);
 }
 
 static bool survey_pair(void *arg, struct bytes key, struct bytes value)

@@ -21,7 +21,7 @@ static void try_name(struct bytes input)
 
 	snprintf(name, sizeof name, "%.*s", input.len < sizeof name ? (int)input.len : 0,
 		 (const char *)input.p);
-	inventory_add(&v, name, 1);
+	inventory_add(&v, name, 1, false, 0);
 	vs_assert(inventory_finish(&v) == VS_OK);
 	if (v.backup_count) {
 		manifest_name(&v.backup->id, again);

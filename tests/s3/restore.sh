@@ -90,7 +90,7 @@ for key in '' "tier-key=$T/other-key"; do
 		s3://bucket/fs "$T/new"
 done
 vs_expect 4 'no backup 7' veristore-admin restore -o "$ACCESS" --from 7 s3://bucket/fs "$T/new"
-vs_expect 1 'needs tier-endpoint' veristore-admin restore s3://bucket/fs "$T/new"
+vs_expect 1 'with -o tier-endpoint' veristore-admin restore s3://bucket/fs "$T/new"
 [ ! -e "$T/new" ] || fail "a refused restore has left a directory"
 DATA=$T/d4
 vs_expect 0 take-over veristore-admin restore -o "$ACCESS" s3://bucket/fs "$DATA"

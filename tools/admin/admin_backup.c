@@ -31,7 +31,9 @@
 	"  backup --list FILE...       verify a backup and list its files\n"                       \
 	"  backup --verify FILE...     verify that a chain of backups can be restored\n"           \
 	"  backup schedule ...         let the daemon make backups; see backup schedule --help\n"  \
-	"      --list and --verify also take the PLACE of a schedule, with --from ID and -o"
+	"      --list and --verify also take a schedule's PLACE, with --from ID, --deleted and "   \
+	"-o;\n"                                                                                    \
+	"      without FILE or PLACE, they read the daemon's own scheduled backups"
 
 #define LOST_MAX 4096u /* chunks whose keys fit a request */
 #define PEM_HEAD_MAX 65536u
@@ -423,8 +425,8 @@ static enum admin_exit read_backup(struct backup_source *source, char **names, i
 	if (rc || source->use == CHAIN_LIST)
 		return rc;
 	if (c->json)
-		json_line(stdout, json_pack("{s:i, s:I, s:I}", "backups", count, "index",
-					    (json_int_t)index, "lost", (json_int_t)lost));
+		json_line(stdout, json_pack("{s:i, s:I, s:I}", "backups", count ? count : 1,
+					    "index", (json_int_t)index, "lost", (json_int_t)lost));
 	else if (!lost)
 		printf("verified: the state as of index %" PRIu64 " can be restored\n", index);
 	if (lost)
@@ -448,19 +450,27 @@ enum admin_exit admin_backup(struct admin_client *c, int argc, char **argv)
 					   {"list", &list, NULL},
 					   {"verify", &verify, NULL},
 					   {"from", NULL, &source.from},
+					   {"deleted", &source.deleted, NULL},
 					   {"options", NULL, &source.options},
 					   {NULL, NULL, NULL}};
 	enum admin_exit rc;
 
 	if (argc > 1 && !strcmp(argv[1], "schedule"))
 		return admin_backup_schedule(c, argc - 1, argv + 1);
-	if (admin_usage(c, &argc, &argv, own, 1, INT_MAX, USAGE, &rc))
+	if (admin_usage(c, &argc, &argv, own, 0, INT_MAX, USAGE, &rc))
 		return rc;
+	if (!argc && !verify && !list) {
+		admin_say("missing argument");
+		fprintf(stderr, "usage: veristore-admin [-s PATH] %s\n", USAGE);
+		return ADMIN_USAGE;
+	}
 	if (verify && (list || o.snapshot || base.name)) {
 		admin_say("--verify cannot be combined with --list, --since or --snapshot");
 		return ADMIN_USAGE;
 	}
 	source.use = list ? CHAIN_LIST : CHAIN_VERIFY;
+	if (!argc && (rc = backup_source_ask_daemon(&source, c)))
+		return rc;
 	if (verify || list)
 		return read_backup(&source, argv, argc);
 	if (!strcmp(argv[0], "schedule")) {
@@ -471,8 +481,8 @@ enum admin_exit admin_backup(struct admin_client *c, int argc, char **argv)
 		admin_say("did you mean 'backup --%s'? For a file, write ./%s", argv[0], argv[0]);
 		return ADMIN_USAGE;
 	}
-	if (source.from || source.options) {
-		admin_say("--from and -o are options of --list and --verify");
+	if (source.from || source.options || source.deleted) {
+		admin_say("--from, --deleted and -o are options of --list and --verify");
 		return ADMIN_USAGE;
 	}
 	if (argc > 1) {

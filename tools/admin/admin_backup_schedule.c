@@ -1,4 +1,5 @@
 /* veristore-admin backup schedule: set, show and run the backups that the daemon makes. */
+#include "engine/repository/schedule.h"
 #include "tools/admin/admin_options.h"
 #include "tools/admin/backup_source.h"
 #include "tools/common/human.h"
@@ -21,12 +22,14 @@
 	"  --key KEY_FILE              encrypt with this file, which every member needs\n"       \
 	"  --no-encrypt                do not encrypt, even if the tier is encrypted\n"          \
 	"  --now                       make a backup now, and wait for it\n"                     \
+	"  --delete ID                 delete that backup, and make a new one that frees its "   \
+	"space\n"                                                                                \
 	"  --off                       stop making backups; those in PLACE stay"
 
 #define EVERY_MAX_MS (366 * UNITS_DAY)
 
 struct arguments {
-	const char *place, *options, *every;
+	const char *place, *options, *every, *delete_id;
 	const char *counts[BACKUP_PERIODS];
 	bool is_plain, now, off;
 };
@@ -58,11 +61,7 @@ static bool put_place(struct admin_request *r, const struct arguments *a)
 			return !a->place || put_path(r, "place", a->place);
 		return false;
 	}
-	if (!a->options) {
-		admin_say("name the server of the bucket with -o tier-endpoint=URL");
-		return false;
-	}
-	if (!backup_parse_options(a->options, a->place, true, &c))
+	if (!backup_parse_options(a->options ? a->options : "", a->place, true, &c))
 		return false;
 	if (*c.tier_key) {
 		admin_say("name the key file with --key");
@@ -146,8 +145,16 @@ static void print_schedule(const struct admin_frame *f)
 	if (admin_number(f, "last_backup_s"))
 		printf(", %s ago", human_seconds(admin_number(f, "backup_age_s"), age));
 	puts(admin_number(f, "running") ? "; a backup is under way" : "");
+	printf("verified   %s\n", human_time(admin_number(f, "last_verified_backup_s"), time));
+	if (*admin_text(f, "protection", &text))
+		words_line(stdout, "versions   %s", text.text);
 	if (*admin_text(f, "error", &text))
 		words_line(stdout, "failed     %s", text.text);
+	else if (*admin_text(f, "barred_reason", &text) && admin_number(f, "barred_node"))
+		words_line(stdout, "unusable   on node %" PRIu64 ": %s",
+			   admin_number(f, "barred_node"), text.text);
+	else if (*text.text)
+		words_line(stdout, "unusable   %s", text.text);
 }
 
 enum admin_exit admin_backup_schedule(struct admin_client *c, int argc, char **argv)
@@ -161,6 +168,7 @@ enum admin_exit admin_backup_schedule(struct admin_client *c, int argc, char **a
 					   {"options", NULL, &a.options},
 					   {"no-encrypt", &a.is_plain, NULL},
 					   {"now", &a.now, NULL},
+					   {"delete", NULL, &a.delete_id},
 					   {"off", &a.off, NULL},
 					   {NULL, NULL, NULL}};
 	struct admin_request r;
@@ -175,6 +183,10 @@ enum admin_exit admin_backup_schedule(struct admin_client *c, int argc, char **a
 	unchanged_len = r.w.len;
 	if (!put_place(&r, &a) || !put_periods(&r, &a) || !put_key(&r, c, a.is_plain))
 		return ADMIN_USAGE;
+	if (a.delete_id)
+		admin_put_bytes(&r.w, "delete",
+				bytes_of(a.delete_id,
+					 strnlen(a.delete_id, BACKUP_ID_TEXT_MAX - 1)));
 	r.reads = r.w.len == unchanged_len && !a.now;
 	if (a.off && !r.reads) {
 		admin_say("--off cannot be combined with other arguments");

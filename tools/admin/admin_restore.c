@@ -10,6 +10,7 @@
 #include "tools/admin/backup_source.h"
 #include "tools/admin/output_check.h"
 #include "tools/admin/restore_path.h"
+#include "tools/admin/restore_withdrawals.h"
 #include "tools/common/human.h"
 #include "tools/common/key_file.h"
 #include "tools/common/progress_bar.h"
@@ -33,11 +34,14 @@
 	"      create it from the newest backup in PLACE, or from the one with ID; PLACE is the\n" \
 	"      directory or s3://BUCKET/PREFIX of a backup schedule, or the address of a tier;\n"  \
 	"      OPTIONS are mount options, such as tier-endpoint= and tier-key=\n"                  \
-	"  restore [-o OPTIONS] --list PLACE\n"                                                    \
+	"  restore [-o OPTIONS] --list [PLACE]\n"                                                  \
 	"      list those backups\n"                                                               \
-	"  restore --path PATH [--to NEW_PATH] [--force] FILE... | [--from ID] PLACE\n"            \
+	"  restore --path PATH [--to NEW_PATH] [--force] [FILE... | [--from ID] [PLACE]]\n"        \
 	"      bring one file or directory back into the mounted file system, or as NEW_PATH;\n"   \
-	"      with --force, what has that name is replaced, but no directory at NEW_PATH"
+	"      with --force, what has that name is replaced, but no directory at NEW_PATH;\n"      \
+	"      without FILE or PLACE, this and --list read the daemon's own scheduled backups\n"   \
+	"  restore --deleted ...\n"                                                                \
+	"      read the backups that were deleted or overwritten in a bucket that keeps versions"
 
 struct restore {
 	const struct admin_client *client;
@@ -50,6 +54,7 @@ struct restore {
 	struct tier_restore_result result;
 	bool lacks_s3_keys; /* as the backup of a snapshot always does */
 	bool had_schedule;
+	struct withdrawals withdrawn;
 	struct bar bar;
 	char why[512];
 };
@@ -180,6 +185,8 @@ static enum vs_err leave_group(struct restore *r, struct env *env)
 		err = VS_OK;
 	if (!err && r->source && r->source->place) /* a backup lacks its own record */
 		err = series_record(store_keyspace(s), &r->source->stored.id, NULL);
+	if (!err && r->source && r->source->place)
+		err = restore_withdrawals(r->source, store_keyspace(s), &r->withdrawn);
 	if (!err) /* a named snapshot has no usage */
 		err = volume_rebuild_all(store_keyspace(s));
 	if (!err)
@@ -259,10 +266,18 @@ static void print_text(const struct restore *r)
 	words_line(stdout, "%s: the state as of index %" PRIu64 ", %" PRIu64 " objects, %s of data",
 		   r->dir, result->head.index, result->head.counters.objects,
 		   human_bytes(result->head.counters.live_bytes, size));
-	puts(r->lacks_s3_keys
-		     ? "it has no S3 keys, and knows of no access withdrawn after the backup"
-		     : "its S3 keys, public buckets and revoked certificates are those of that "
-		       "time");
+	if (r->source && r->source->place)
+		printf("withdrawn since, according to the newest backup: %" PRIu64
+		       " S3 keys, %" PRIu64 " certificates, %" PRIu64
+		       " settings of public access\n",
+		       r->withdrawn.s3_keys, r->withdrawn.certificates,
+		       r->withdrawn.bucket_settings);
+	else
+		puts(r->lacks_s3_keys ? "it has no S3 keys, and knows of no access withdrawn after "
+					"the backup"
+				      : "its S3 keys, public buckets and revoked certificates are "
+					"those of that "
+					"time");
 	if (r->had_schedule)
 		puts("its backup schedule is off; set it again with 'veristore-admin backup "
 		     "schedule'");
@@ -446,7 +461,9 @@ static enum admin_exit from_bucket(struct restore *r, struct backup_source *sour
 				     : ADMIN_USAGE;
 	const bool is_own_tier = !strcmp(own.tier.url, r->tier.address.url);
 
-	if (!rc && is_own_tier) {
+	if (is_own_tier && source->deleted) {
+		r->tier.address.url[0] = 0;
+	} else if (!rc && is_own_tier) {
 		const enum vs_err err = tier_restore_open(&r->tier, r->why, &r->bucket);
 
 		if (err)
@@ -461,6 +478,13 @@ static enum admin_exit from_bucket(struct restore *r, struct backup_source *sour
 		return rc;
 	if (source->repository.inventory.backup_count)
 		return r->dir ? from_source(r, source) : backup_source_list(source);
+	if (source->deleted) {
+		admin_say("%s has no version of a scheduled backup; --deleted does not read the "
+			  "bucket "
+			  "of a tier",
+			  url);
+		return ADMIN_NOT_FOUND;
+	}
 	if (!is_own_tier) {
 		admin_say("option tier= names another bucket; a metadata backup needs the packs "
 			  "beside it");
@@ -506,31 +530,31 @@ enum admin_exit admin_restore(struct admin_client *c, int argc, char **argv)
 	struct backup_source source = {.client = c, .label = "restore"};
 	struct restore_path_options one = {.path = NULL};
 	bool listing = false;
-	const struct admin_option own[] = {{"options", NULL, &source.options},
-					   {"from", NULL, &source.from},
-					   {"list", &listing, NULL},
-					   {"path", NULL, &one.path},
-					   {"to", NULL, &one.to},
-					   {"force", &one.force, NULL},
-					   {NULL, NULL, NULL}};
+	const struct admin_option own[] = {
+		{"options", NULL, &source.options}, {"from", NULL, &source.from},
+		{"list", &listing, NULL},           {"deleted", &source.deleted, NULL},
+		{"path", NULL, &one.path},          {"to", NULL, &one.to},
+		{"force", &one.force, NULL},        {NULL, NULL, NULL}};
 	struct restore r = {.client = c};
 	enum admin_exit rc = ADMIN_OK;
 
-	if (admin_usage(c, &argc, &argv, own, 1, INT_MAX, USAGE, &rc))
+	if (admin_usage(c, &argc, &argv, own, 0, INT_MAX, USAGE, &rc))
 		return rc;
 	r.key_path = c->keys ? c->key_path : NULL;
+	if (!listing && !one.path && argc < 2)
+		return wrong_usage("missing argument");
 	if (!listing && !one.path)
 		r.dir = argv[--argc];
-	if (!argc)
-		return wrong_usage("missing argument");
-	if ((backup_source_is_place(argv[0]) ? argc > 1 : listing || source.from) ||
+	if ((!argc || backup_source_is_place(argv[0]) ? argc > 1 : listing || source.from) ||
 	    (listing && (source.from || one.path)) || (!one.path && (one.to || one.force)))
 		return wrong_usage("these arguments do not go together");
 	source.use = one.path ? CHAIN_EXTRACT : CHAIN_RESTORE;
-	if (!one.path)
+	if (!argc && (rc = backup_source_ask_daemon(&source, c)))
+		return rc;
+	if (!one.path && argc)
 		rc = restore_store(&r, &source, argv, argc);
 	else if (!(rc = backup_source_open(&source, argv, argc)))
-		rc = restore_path(c, &source, &one);
+		rc = one.path ? restore_path(c, &source, &one) : backup_source_list(&source);
 	backup_source_close(&source);
 	tier_restore_close(r.bucket);
 	keyring_free(r.own_keys);

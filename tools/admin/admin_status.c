@@ -231,6 +231,9 @@ static void print_backup(FILE *out, const struct admin_frame *f, const char *lab
 			human_seconds(admin_number(f, "backup_age_s"), age));
 	else
 		fprintf(out, "%sscheduled, but there is no good one yet\n", label);
+	if (admin_number(f, "last_verified_backup_s"))
+		fprintf(out, "%*sthe last verified one is %s old\n", (int)strlen(label), "",
+			human_seconds(admin_number(f, "backup_verified_age_s"), age));
 }
 
 static void print_slowest(const struct admin_frame *f)

@@ -6,12 +6,14 @@
 #include "tools/control/wire/json.h"
 #include "tools/s3/client/backup_place.h"
 #include "tools/s3/client/s3.h"
+#include "tools/s3/client/s3_versions.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <sys/stat.h>
 
 #define SERIES_LEN 16u
+#define PATIENCE_TIMEOUTS 10u /* a restore that gives up has to begin again */
 
 bool backup_source_is_place(const char *name)
 {
@@ -31,20 +33,55 @@ static bool step(void *source, uint64_t done, uint64_t total)
 	return !atomic_load(s->client->stop);
 }
 
+enum admin_exit backup_source_ask_daemon(struct backup_source *s, struct admin_client *c)
+{
+	static struct admin_field key_file; /* c keeps it */
+	struct objstore_address *a = &s->scheduled;
+	struct admin_request r;
+	struct admin_field text;
+	struct admin_frame f;
+	enum admin_exit rc;
+
+	admin_request_init(&r, "backup_schedule", true);
+	r.reads = true;
+	rc = admin_call(c, &r, &f);
+	if (rc || !*admin_text(&f, "place", &text)) {
+		admin_say("%sname the backup files, or the place of the backups",
+			  rc ? "" : "no backups are scheduled; ");
+		return ADMIN_USAGE;
+	}
+	snprintf(a->url, sizeof a->url, "%.511s", text.text);
+	snprintf(a->endpoint, sizeof a->endpoint, "%.511s", admin_text(&f, "endpoint", &text));
+	snprintf(a->region, sizeof a->region, "%.63s", admin_text(&f, "region", &text));
+	a->virtual_host = admin_number(&f, "virtual_host") != 0;
+	snprintf(s->series, sizeof s->series, "%.16s", admin_text(&f, "series", &text));
+	if (c->keys || !admin_number(&f, "encrypted"))
+		return ADMIN_OK;
+	if (!*admin_text(&f, "key_file", &key_file))
+		(void)admin_text(&f, "tier_key_file", &key_file);
+	c->key_path = key_file.text;
+	if (key_file_load(c->key_path, &c->keys, s->why, sizeof s->why))
+		return ADMIN_OK;
+	admin_say("%s; name the key file with --key", s->why);
+	return ADMIN_FAILED;
+}
+
 /* Without a bucket, the options describe the tier of a new store, and not the backup. */
 static enum admin_exit take_options(struct backup_source *s, struct objstore_address *address,
 				    uint32_t *timeout_ms)
 {
 	static struct config c;
+	const bool is_known = *s->scheduled.url && !s->options;
 
-	if (!backup_parse_options(s->options ? s->options : "", s->place, true, &c))
+	if (!backup_parse_options(s->options ? s->options : "", is_known ? NULL : s->place, true,
+				  &c))
 		return ADMIN_USAGE;
 	if (*c.tier_key && !s->keys) {
 		if (!key_file_load(c.tier_key, &s->own_keys, s->why, sizeof s->why))
 			return backup_source_finish(s, VS_ERR_CONFIG);
 		s->keys = s->own_keys;
 	}
-	*address = c.tier;
+	*address = is_known ? s->scheduled : c.tier;
 	*timeout_ms = c.cluster.timeout_s * 1000;
 	s3_read_environment();
 	if (!*address->region)
@@ -67,9 +104,17 @@ static enum admin_exit open_place(struct backup_source *s)
 		err = VS_ERR_NAMETOOLONG;
 	if (rc)
 		return rc;
-	s->repository = (struct repository){.keys = s->keys, .progress = &s->progress};
+	s->repository =
+		(struct repository){.keys = s->keys,
+				    .progress = &s->progress,
+				    .patience_ms = timeout_ms < UINT32_MAX / PATIENCE_TIMEOUTS
+							   ? PATIENCE_TIMEOUTS * timeout_ms
+							   : UINT32_MAX,
+				    .threads = REPOSITORY_THREADS_MAX};
 	if (!err)
 		err = backup_place_open(&address, timeout_ms, &never, &s->repository.objects);
+	if (!err && s->deleted)
+		err = s3_versions_read_first(&s->repository.objects);
 	if (!err)
 		err = repository_list(&s->repository);
 	return err ? backup_source_finish(s, err) : ADMIN_OK;
@@ -87,6 +132,14 @@ enum admin_exit backup_source_open(struct backup_source *s, char *const *names, 
 	bar_init(&s->bar, s->label);
 	s->bar.bytes = true;
 	s->place = count == 1 && backup_source_is_place(names[0]) ? names[0] : NULL;
+	if (!count)
+		s->place = s->scheduled.url;
+	if (s->deleted && !(s->place && backup_place_is_bucket(s->place))) {
+		admin_say("--deleted needs the s3:// address of scheduled backups; for a "
+			  "directory, use "
+			  "a snapshot of its disk");
+		return ADMIN_USAGE;
+	}
 	if (s->place)
 		return open_place(s);
 	if (s->from) {
@@ -141,8 +194,15 @@ enum admin_exit backup_source_choose(struct backup_source *s)
 		return ADMIN_OK;
 	}
 	rc = check_has_backups(s);
+	if (!rc && s->deleted && (!s->from || strlen(s->from) == SERIES_LEN)) {
+		admin_say("whoever has deleted backups may also have added some; choose one by its "
+			  "time "
+			  "in 'restore --list --deleted', and name it with --from");
+		return ADMIN_USAGE;
+	}
 	if (!rc)
-		rc = backup_find(&s->repository.inventory, s->place, s->from, &b);
+		rc = backup_find(&s->repository.inventory, s->place,
+				 s->from || !*s->series ? s->from : s->series, &b);
 	return rc ? rc : open_stored(s, b);
 }
 
@@ -150,19 +210,26 @@ enum admin_exit backup_source_list(struct backup_source *s)
 {
 	const struct inventory *v = &s->repository.inventory;
 	const enum admin_exit rc = check_has_backups(s);
-	char id[BACKUP_ID_TEXT_MAX], time[HUMAN_MAX];
+	char id[BACKUP_ID_TEXT_MAX], time[HUMAN_MAX], stored[HUMAN_MAX];
 
 	if (!rc && !s->client->json)
-		printf("%-26s %s\n", "ID", "TIME");
+		printf("%-26s %-*s%s\n", "ID", s->deleted ? 26 : 0, "TIME",
+		       s->deleted ? "STORED" : "");
 	for (size_t i = 0; i < v->backup_count; i++) {
 		const struct backup_id *b = &v->backup[i].id;
 
 		backup_id_text(b, id);
 		if (s->client->json)
-			json_line(stdout, json_pack("{s:s, s:I}", "id", id, "time_s",
-						    (json_int_t)b->time_s));
+			json_line(stdout,
+				  json_pack("{s:s, s:I, s:o*}", "id", id, "time_s",
+					    (json_int_t)b->time_s, "stored_s",
+					    s->deleted ? json_integer(
+								 (json_int_t)v->backup[i].stored_s)
+						       : NULL));
 		else
-			printf("%-26s %s\n", id, human_time(b->time_s, time));
+			printf("%-26s %-*s%s\n", id, s->deleted ? 26 : 0,
+			       human_time(b->time_s, time),
+			       s->deleted ? human_time(v->backup[i].stored_s, stored) : "");
 	}
 	return rc;
 }
@@ -207,6 +274,10 @@ bool backup_parse_options(const char *options, const char *url, bool url_last, s
 	const char *argv[] = {"restore", "DATA_DIR", "MOUNTPOINT", "-o", options, "-o", options};
 	size_t len = strlen(tier);
 
+	if (url && !strstr(options, "tier-endpoint=")) {
+		admin_say("name the server of the bucket with -o tier-endpoint=URL");
+		return false;
+	}
 	for (const char *p = url; p && *p && len + 2 < sizeof tier; p++) {
 		if (*p == ',' || *p == '\\')
 			tier[len++] = '\\';

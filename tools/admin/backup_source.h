@@ -9,7 +9,7 @@
 #ifndef VS_TOOLS_BACKUP_SOURCE_H
 #define VS_TOOLS_BACKUP_SOURCE_H
 
-#include "engine/repository/repository.h"
+#include "engine/repository/stored_backup.h"
 #include "tools/admin/admin_client.h"
 #include "tools/admin/backup_chain.h"
 #include "tools/common/progress_bar.h"
@@ -25,11 +25,14 @@ struct backup_source {
 	const char *options; /* mount options, for the address of a bucket and the key; or NULL */
 	const char *from;    /* the id of a scheduled backup; NULL: the newest */
 	const char *label;   /* of the progress bar */
+	bool deleted;        /* read the first version of each object in the bucket */
 	enum backup_chain_use use;
 	const struct keyring *keys; /* unless the client has some; may be NULL */
 
-	struct backup_stream stream; /* after backup_source_choose */
-	const char *place;           /* NULL: it is a chain of files */
+	struct backup_stream stream;       /* after backup_source_choose */
+	const char *place;                 /* NULL: it is a chain of files */
+	struct objstore_address scheduled; /* the daemon's place, if no backup was named */
+	char series[BACKUP_ID_TEXT_MAX];   /* and its series there */
 	struct keyring *own_keys;
 	struct backup_chain *chain;
 	struct repository repository;
@@ -41,7 +44,10 @@ struct backup_source {
 
 /* Whether name is that of a bucket or directory, and not of a file. */
 bool backup_source_is_place(const char *name);
-/* Open the files, or list the place.  Call backup_source_close after an error too. */
+/* For a command that names no backup: take the place and the key from the daemon's schedule. */
+enum admin_exit backup_source_ask_daemon(struct backup_source *s, struct admin_client *c);
+/* Open the files, or list the place; without names, that of the daemon.  Call backup_source_close
+ * after an error too. */
 enum admin_exit backup_source_open(struct backup_source *s, char *const *names, int count);
 /* Set s->stream.  The id and time of a scheduled backup are printed on standard error. */
 enum admin_exit backup_source_choose(struct backup_source *s);

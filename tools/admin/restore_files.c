@@ -1,4 +1,5 @@
 #include "tools/admin/restore_files.h"
+#include "fs/api/files.h"
 
 #include "engine/object/object_acl.h"
 #include "engine/object/object_versions.h"
@@ -279,16 +280,27 @@ static enum vs_err add_tree(struct restore_files *r, uint64_t top, struct bytes 
 
 /* --- the data --- */
 
+/* The first piece whose chunk is not before that key. */
+static size_t piece_at(const struct restore_files *r, struct bytes key)
+{
+	size_t low = 0, high = r->piece_count;
+
+	while (low < high) {
+		const size_t middle = low + (high - low) / 2;
+		struct key k;
+
+		key_chunk(&k, r->pieces[middle].chunk.index, r->pieces[middle].chunk.data_off);
+		if (bytes_cmp(key_bytes(&k), key) < 0)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	return low;
+}
+
 static bool wants_data(void *arg, const struct range *range)
 {
-	const struct restore_files *r = arg;
-	struct key k;
-
-	if (r->next_piece == r->piece_count)
-		return false;
-	key_chunk(&k, r->pieces[r->next_piece].chunk.index,
-		  r->pieces[r->next_piece].chunk.data_off);
-	return bytes_cmp(key_bytes(&k), range->end) < 0;
+	return piece_at(arg, range->start) < piece_at(arg, range->end);
 }
 
 static enum vs_err close_open_file(struct restore_files *r)
@@ -379,18 +391,21 @@ static enum vs_err copy_xattr(void *arg, struct bytes key, struct bytes stored)
 {
 	struct restore_files *r = arg;
 	const struct bytes name = key_name(key);
+	const bool is_block = !bytes_cmp(name, bytes_text(VFS_XATTR_ACCESS_BLOCK));
 	char text[KEY_NAME_MAX + 1];
 	enum vs_err err;
 	size_t len;
 
 	(void)stored;
-	if (bytes_starts(name, bytes_text(OWN_XATTRS)))
+	if (bytes_starts(name, bytes_text(OWN_XATTRS)) && !is_block)
 		return VS_OK;
 	snprintf(text, sizeof text, "%.*s", (int)name.len, (const char *)name.p);
 	err = snapshot_file_xattr(r->view.keys, r->file->id, name, r->value, sizeof r->value, &len);
 	if (err || len > sizeof r->value)
 		note_inexact(r, text, "it is damaged in the backup");
-	else if (lsetxattr(r->path, text, r->value, len, 0))
+	/* A bucket keeps the block that it has.  Where none can be set, nothing is a bucket. */
+	else if (lsetxattr(r->path, text, r->value, len, is_block ? XATTR_CREATE : 0) &&
+		 !(is_block && (errno == EEXIST || errno == ENOTSUP || errno == EPERM)))
 		note_inexact(r, text, strerror(errno));
 	return VS_OK;
 }

@@ -436,6 +436,8 @@ static enum admin_exit restore(struct admin_client *c, struct restore_files *fil
 	(void)private_directory_remove(&d->private); /* it is left only after an error */
 	if (d->new_volume.id && restore_volume_limit(c, &d->new_volume) && !rc)
 		rc = ADMIN_FAILED;
+	if (d->new_volume.id && restore_volume_tenant(c, &d->new_volume) && !rc)
+		rc = ADMIN_FAILED;
 	return rc;
 }
 

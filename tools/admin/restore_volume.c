@@ -1,5 +1,6 @@
 #include "tools/admin/restore_volume.h"
 
+#include "engine/volume/volume_view.h"
 #include "tools/control/serve_volume.h"
 
 #include <inttypes.h>
@@ -39,5 +40,21 @@ enum admin_exit restore_volume_limit(struct admin_client *c, const struct volume
 		admin_say("the volume %s has higher limits than in the backup, which has "
 			  "--size %" PRIu64 " --files %s; see veristore-admin volume resize",
 			  v->name, v->limit.bytes, files);
+	return rc;
+}
+
+enum admin_exit restore_volume_tenant(struct admin_client *c, const struct volume *v)
+{
+	struct admin_request r;
+	struct admin_frame f;
+	enum admin_exit rc;
+
+	admin_request_init(&r, "volume_inherit", false);
+	admin_put_text(&r.w, "name", v->name);
+	admin_put_number(&r.w, "former", volume_tag(v->id, v->created_ns));
+	rc = admin_call(c, &r, &f);
+	if (rc || !admin_number(&f, "done"))
+		admin_say("a tenant of the volume %s needs a new certificate and new S3 keys%s",
+			  v->name, rc ? "" : ", because the upgrade is not finished");
 	return rc;
 }

@@ -30,7 +30,9 @@ static const char *path_of(const struct objstore *o, const char *name, char path
 
 static enum vs_err refuse(char *why, const char *action)
 {
-	snprintf(why, OBJSTORE_WHY_MAX, "cannot %s: %s", action, strerror(errno));
+	snprintf(why, OBJSTORE_WHY_MAX, "%scannot %s: %s",
+		 errno == ENOSPC || errno == EDQUOT ? DIRECTORY_FULL ": " : "", action,
+		 strerror(errno));
 	return VS_ERR_TIER_REFUSED;
 }
 

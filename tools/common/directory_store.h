@@ -12,6 +12,8 @@
 
 #include "engine/tier/pack/objstore.h"
 
+#define DIRECTORY_FULL "the disk is full" /* begins the reason for such a refusal */
+
 /* The objects are in the folder `below` of directory.  VS_ERR_NOMEM, _NAMETOOLONG. */
 enum vs_err VS_MUST_USE directory_store_open(const char *directory, const char *below,
 					     struct objstore **out);

@@ -37,7 +37,7 @@ bool key_file_load(const char *path, struct keyring **out, char *why, size_t why
 		snprintf(why, why_cap, "cannot read the key file %s: %s", path, strerror(errno));
 	else if (!loaded)
 		snprintf(why, why_cap,
-			 "invalid key file %s: %s; 'openssl rand -hex 32' prints a new key", path,
+			 "invalid key file %s: %s; a key is a line of 64 hexadecimal digits", path,
 			 reason);
 	explicit_bzero(text, sizeof text);
 	return loaded;

@@ -23,6 +23,7 @@
 #include "tools/control/serve_takeover.h"
 #include "tools/control/serve_tier.h"
 #include "tools/control/serve_volume.h"
+#include "tools/control/serve_volume_heir.h"
 #include "tools/health/damaged_files.h"
 
 /* --- long work leaves the machine usable: it rests as long as it worked ------------------ */
@@ -270,6 +271,7 @@ const struct admin_command vs_admin_commands[] = {
 	{"snapshot_restore", ADMIN, .run = serve_snapshot_restore, .lengthy = true,
 	 .changes = true},
 	{"snapshot_plan", ADMIN, UNLOGGED, .run = serve_snapshot_plan, .lengthy = true},
+	{"volume_inherit", .run = serve_volume_inherit, .changes = true},
 	{"replace", .run = serve_replace, .lengthy = true, .changes = true},
 	{"snapshot_schedule", ADMIN, .run = serve_snapshot_schedule, .lengthy = true,
 	 .is_query = sets_no_schedule},

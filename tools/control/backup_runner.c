@@ -1,332 +1,161 @@
 #include "tools/control/backup_runner.h"
 
 #include "engine/base/worker.h"
-#include "engine/repository/repository.h"
 #include "engine/repository/series.h"
-#include "engine/tier/pack/pack.h"
-#include "tools/common/human.h"
-#include "tools/common/key_file.h"
-#include "tools/common/logfile.h"
 #include "tools/config/config.h"
+#include "tools/control/backup_site.h"
 #include "tools/control/maintenance.h"
 #include "tools/control/serve_open_files.h"
 #include "tools/control/serve_tier.h"
 #include "tools/s3/client/backup_place.h"
+#include "tools/s3/client/s3.h"
 
-#include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 #define NS_PER_S UINT64_C(1000000000)
 #define TICK_MS 1000u
 #define RETRY_S 60u
 #define AGING_S 60u
+#define ACCESS_S 300u
+#define ACCESS_RETRY_S 5u
+#define REHEARSAL_S 3600u
+#define GRANTS_SHARE 50u /* the search for withdrawals takes one part in so many of the time */
+
+/* What a check of this node's access depends on. */
+struct access {
+	struct objstore_address place;
+	char key_file[OBJSTORE_URL_MAX];
+	uint64_t credentials, has_backup;
+};
 
 struct backup_runner {
 	struct worker worker;
 	const struct admin_commands *daemon;
-	const struct keyring *tier_keys;
-	uint64_t retry_ns; /* monotonic; after a failure, no attempt begins by itself before it */
-	uint64_t aging_ns; /* monotonic; when series_age is due */
+	struct backup_site site;
+	struct grants backed_up, present;
+	struct access checked;
+	bool has_access; /* at that check */
+	/* Monotonic times before which these do not happen by themselves. */
+	uint64_t retry_ns, aging_ns, access_ns, rehearsal_ns, grants_ns;
 };
 
-struct attempt {
-	struct backup_runner *runner;
-	struct keyspace *keys;
-	struct backup_schedule schedule; /* as it was read, or as this attempt has stored it */
-	struct keyring *own_keys;        /* of the schedule's key file */
-	struct repository repository;
-	struct repository_job job;
-	bool has_series;         /* the repository has listed it */
-	char why[ADMIN_WHY_MAX]; /* empty: no failure, or the error speaks for itself */
-};
-
-static uint64_t agreed_s(struct keyspace *keys)
+static uint64_t now_ns(const struct backup_runner *r)
 {
-	return keyspace_agreed_ns(keys) / NS_PER_S;
+	return store_mono_ns(r->site.store);
 }
 
-/* On every member, so that the next leader knows how old the backups are. */
-static void age_backups(struct backup_runner *r)
+/* The time after so many seconds, or after the schedule's interval if that is shorter. */
+static uint64_t after_ns(const struct backup_runner *r, const struct backup_schedule *s,
+			 uint32_t seconds)
 {
-	struct store *store = r->daemon->store;
+	const uint32_t interval_s = backup_schedule_interval_s(s);
 
-	if (store_mono_ns(store) < r->aging_ns)
-		return;
-	r->aging_ns = store_mono_ns(store) + AGING_S * NS_PER_S;
-	series_age(store_keyspace(store));
+	return now_ns(r) + (interval_s < seconds ? interval_s : seconds) * NS_PER_S;
 }
 
-/* False once another attempt has begun or got further, or the place has changed. */
-static bool is_current(const struct attempt *a, const struct backup_schedule *s)
+/* --- the site --- */
+
+static enum vs_err open_place(void *runner, const struct objstore_address *place,
+			      struct objstore **out)
 {
-	return s->number == a->schedule.number && s->written == a->schedule.written &&
-	       s->is_running == a->schedule.is_running &&
-	       !strcmp(s->place.url, a->schedule.place.url);
+	const struct backup_runner *r = runner;
+
+	return backup_place_open(place, r->site.timeout_ms, &r->worker.stopping, out);
 }
 
-static bool goes_on(void *attempt, uint64_t done, uint64_t total)
+static enum vs_err save_open_files(void *runner, char *why)
 {
-	const struct attempt *a = attempt;
-	struct backup_schedule s;
-
-	(void)done;
-	(void)total;
-	age_backups(a->runner);
-	return !worker_is_stopping(&a->runner->worker) && !a->runner->daemon->read_only &&
-	       !backup_schedule_get(a->keys, &s) && is_current(a, &s);
+	return serve_save_open_files(((const struct backup_runner *)runner)->daemon->fs, 0, why);
 }
 
-/* --- the replicated record --- */
-
-struct update {
-	const struct attempt *attempt;
-	struct backup_schedule result;
-};
-
-static enum vs_err note_begin(void *update, struct backup_schedule *s)
+static void explain(void *runner, enum vs_err err, char *why)
 {
-	struct update *u = update;
-	const struct inventory *v = &u->attempt->repository.inventory;
+	struct tier *tier = replica_tier(((const struct backup_runner *)runner)->daemon->replica);
 
-	if (!is_current(u->attempt, s))
-		return VS_ERR_INTR;
-	if (u->attempt->has_series) {
-		s->series = v->tier;
-		s->written = v->backup_count ? v->backup[v->backup_count - 1].id.number : 0;
+	if (tier)
+		(void)!serve_tier_explain(tier, err, why);
+}
+
+/* Every member keeps the timers running, so that the next leader knows how old the backups are. */
+static bool goes_on(void *runner)
+{
+	struct backup_runner *r = runner;
+
+	if (now_ns(r) >= r->aging_ns) {
+		r->aging_ns = now_ns(r) + AGING_S * NS_PER_S;
+		series_age(store_keyspace(r->site.store));
 	}
-	s->number++;
-	s->is_running = true;
-	s->is_requested = false;
-	u->result = *s;
-	return VS_OK;
+	return !worker_is_stopping(&r->worker) && !r->daemon->read_only;
 }
 
-/* Once this is stored, every later attempt has the backup in its listing, and builds on it. */
-static enum vs_err note_written(void *update, struct backup_schedule *s)
+/* --- checks --- */
+
+/* A standby makes no backups. */
+static bool is_member(struct backup_runner *r, uint32_t id)
 {
-	struct update *u = update;
-	const struct repository_job *job = &u->attempt->job;
+	struct node *node = replica_node(r->daemon->replica);
+	struct node_status st;
 
-	if (!is_current(u->attempt, s))
-		return VS_ERR_INTR;
-	s->written = s->number;
-	s->written_s = job->id.time_s;
-	if (!job->lost_chunks)
-		s->good_s = job->id.time_s;
-	u->result = *s;
-	return VS_OK;
-}
-
-static enum vs_err note_end(void *update, struct backup_schedule *s)
-{
-	struct update *u = update;
-	const struct attempt *a = u->attempt;
-
-	if (!is_current(a, s))
-		return VS_ERR_INTR;
-	snprintf(s->error, sizeof s->error, "%.*s", (int)sizeof s->error - 1, a->why);
-	s->is_running = false;
-	u->result = *s;
-	return VS_OK;
-}
-
-static enum vs_err record(struct attempt *a, backup_schedule_fn *note)
-{
-	struct update u = {.attempt = a};
-	const enum vs_err err = backup_schedule_change(a->keys, note, &u);
-
-	if (!err)
-		a->schedule = u.result;
-	return err;
-}
-
-/* --- one backup --- */
-
-static enum vs_err choose_key(struct attempt *a)
-{
-	struct tier_state tier;
-	enum vs_err err;
-
-	a->repository.keys = a->runner->tier_keys;
-	if (*a->schedule.key_file) {
-		if (!key_file_load(a->schedule.key_file, &a->own_keys, a->why, sizeof a->why))
-			return VS_ERR_NO_KEY;
-		a->repository.keys = a->own_keys;
-		a->job.key_id = keyring_id(a->own_keys, 0);
-		return VS_OK;
-	}
-	a->job.is_plain = a->schedule.is_plain;
-	if (a->job.is_plain)
-		return VS_OK;
-	err = tier_state_get(a->job.store, NULL, &tier);
-	if (err)
-		return err;
-	/* A tier that is about to be attached, encrypted or rotated gets the first key too. */
-	a->job.key_id = tier.mode != TIER_NONE && tier.key[0].id
-				? tier.key[0].id
-				: keyring_id(a->runner->tier_keys, 0);
-	return !a->job.key_id || keyring_has(a->repository.keys, a->job.key_id) ? VS_OK
-										: VS_ERR_NO_KEY;
-}
-
-static uint64_t random_id(const struct attempt *a)
-{
-	struct env *env = a->runner->daemon->disk;
-	uint64_t id = 0;
-
-	while (!id)
-		env->ops->random(env, &id, sizeof id);
-	return id;
-}
-
-static bool lists_series(const struct inventory *v, uint64_t series)
-{
-	for (size_t i = 0; i < v->backup_count; i++)
-		if (v->backup[i].id.tier == series)
+	if (!node)
+		return !id;
+	node_status(node, &st);
+	for (const struct node_peer *p = st.peer; p < st.peer + st.count; p++)
+		if (p->id == id)
 			return true;
 	return false;
 }
 
-/* A series without a backup goes on too, because its failed attempts may have left parts. */
-static enum vs_err choose_series(struct attempt *a)
+static enum vs_err forget_former_member(void *runner, struct backup_schedule *s)
 {
-	const struct inventory *v = &a->repository.inventory;
-	uint64_t series = 0;
-	enum vs_err err = repository_list(&a->repository);
-
-	if (!err)
-		err = series_find_own(a->keys, v, &series);
-	if (err)
-		return err;
-	if (!series && lists_series(v, a->schedule.series))
-		logfile(LOG_ID_BACKUP_FAILED,
-			"%s has later backups of a copy of this store; they stay, and a new series "
-			"begins",
-			a->schedule.place.url);
-	else if (!series && !a->schedule.written)
-		series = a->schedule.series;
-	return repository_choose_series(&a->repository, series ? series : random_id(a));
+	if (!*s->checks.barred_why || is_member(runner, s->checks.barred_node))
+		return VS_ERR_END;
+	backup_schedule_bar(s, 0, "");
+	return VS_OK;
 }
 
-static enum vs_err write_backup(struct attempt *a)
+/* Each probe leaves a version in a bucket that keeps them, so most checks only list. */
+static void check_access(struct backup_runner *r, const struct backup_schedule *s)
 {
-	const struct admin_commands *c = a->runner->daemon;
-	struct store_pin *pin;
-	enum vs_err err = serve_save_open_files(c->fs, 0, a->why);
+	struct access now = {.place = s->place, .has_backup = s->written && s->written_s};
+	bool is_new;
 
-	a->job.id = (struct backup_id){a->schedule.series, a->schedule.number, agreed_s(a->keys),
-				       random_id(a)};
-	if (!err)
-		err = store_pin(c->store, true, &pin);
-	if (err)
-		return err;
-	a->job.pin = pin;
-	(void)series_has_expired(a->keys, &a->job.id, 0); /* starts its timer */
-	err = series_record(a->keys, &a->job.id, &a->repository.inventory);
-	if (!err)
-		err = repository_write(&a->repository, &a->job);
-	store_unpin(c->store, pin);
-	return err ? err : record(a, note_written);
-}
-
-static void explain(struct attempt *a, enum vs_err err)
-{
-	const struct admin_commands *c = a->runner->daemon;
-
-	if (*a->why)
+	memcpy(now.key_file, s->key_file, sizeof now.key_file);
+	if (backup_place_is_bucket(s->place.url))
+		now.credentials = s3_credentials_hash();
+	is_new = memcmp(&now.place, &r->checked.place, sizeof now.place) != 0 ||
+		 strcmp(now.key_file, r->checked.key_file) != 0 ||
+		 now.credentials != r->checked.credentials ||
+		 now.has_backup != r->checked.has_backup;
+	if ((!is_new && now_ns(r) < r->access_ns) || !is_member(r, r->site.node))
 		return;
-	if (*a->repository.why &&
-	    (err == VS_ERR_TIER_DOWN || err == VS_ERR_TIER_REFUSED || err == VS_ERR_BAD_SNAPSHOT))
-		snprintf(a->why, sizeof a->why, "%s", a->repository.why);
-	else if (err == VS_ERR_NO_KEY && !a->own_keys && !a->runner->tier_keys)
-		snprintf(a->why, sizeof a->why,
-			 "the backups are encrypted, but the leader has no key; give 'backup "
-			 "schedule' the option --key or --no-encrypt");
-	else if (replica_tier(c->replica))
-		(void)!serve_tier_explain(replica_tier(c->replica), err, a->why);
-	if (!*a->why)
-		snprintf(a->why, sizeof a->why, "%s", vs_err_text(err));
+	r->checked = now;
+	r->has_access = backup_site_check_access(&r->site, s, is_new || !r->has_access);
+	r->access_ns = after_ns(r, s, r->has_access ? ACCESS_S : ACCESS_RETRY_S);
 }
 
-static enum vs_err prepare(struct attempt *a)
+/* A node that does not know what the last backup grants takes any change for a withdrawal. */
+static bool has_withdrawal(struct backup_runner *r, const struct backup_schedule *s)
 {
-	const struct backup_runner *r = a->runner;
-	enum vs_err err = choose_key(a);
+	struct keyspace *keys = store_keyspace(r->site.store);
+	const bool knows = r->backed_up.digest && r->backed_up.digest == s->checks.grants;
+	struct grants *now = knows ? &r->present : &r->backed_up;
+	const uint64_t began_ns = now_ns(r);
 
-	if (!err)
-		err = backup_place_open(&a->schedule.place,
-					r->daemon->config->cluster.timeout_s * 1000,
-					&r->worker.stopping, &a->repository.objects);
-	if (!err)
-		err = choose_series(a);
-	a->has_series = !err;
-	return err;
-}
-
-/* A backup that lacks data does not take the place of older ones, which may have it. */
-static enum vs_err run(struct attempt *a)
-{
-	const bool has_leftovers = a->schedule.is_running || *a->schedule.error;
-	enum vs_err err = prepare(a);
-	const enum vs_err begun = err == VS_ERR_INTR ? err : record(a, note_begin);
-
-	if (begun)
-		return begun;
-	/* They may be what fills the place.  If they cannot be deleted, a backup still matters. */
-	if (!err && has_leftovers)
-		(void)!repository_prune(&a->repository, &a->schedule, NULL);
-	if (!err)
-		err = write_backup(a);
-	if (!err && a->job.lost_chunks)
-		snprintf(a->why, sizeof a->why,
-			 "it lacks %" PRIu64
-			 " damaged chunks; veristore-admin scrub names the files",
-			 a->job.lost_chunks);
-	else if (!err)
-		err = repository_prune(&a->repository, &a->schedule, &a->job);
-	if (!goes_on(a, 0, 0))
-		return VS_ERR_INTR;
-	if (err)
-		explain(a, err);
-	return record(a, note_end);
-}
-
-static void log_outcome(const struct attempt *a, const char *earlier_error)
-{
-	char size[HUMAN_MAX];
-
-	if (a->schedule.written == a->schedule.number)
-		logfile(LOG_ID_BACKUP, "backup %016" PRIx64 "-%" PRIu64 " has added %s to %s",
-			a->job.id.tier, a->job.id.number, human_bytes(a->job.written_bytes, size),
-			a->schedule.place.url);
-	if (*a->why && strcmp(a->schedule.error, earlier_error) != 0)
-		logfile(LOG_ID_BACKUP_FAILED, "the backup to %s failed: %s", a->schedule.place.url,
-			a->why);
-}
-
-static void make_backup(struct backup_runner *r, const struct backup_schedule *s)
-{
-	const uint32_t interval_s = backup_schedule_interval_s(s);
-	struct store *store = r->daemon->store;
-	struct attempt a = {.runner = r,
-			    .keys = store_keyspace(store),
-			    .schedule = *s,
-			    .job.store = store};
-	const struct vs_progress progress = {goes_on, &a};
-
-	a.repository.progress = &progress;
-	r->retry_ns = 0;
-	if (!run(&a))
-		log_outcome(&a, s->error);
-	if (*a.why)
-		r->retry_ns = store_mono_ns(store) +
-			      (interval_s < RETRY_S ? interval_s : RETRY_S) * NS_PER_S;
-	repository_fini(&a.repository);
-	keyring_free(a.own_keys);
+	if (!r->site.has_checks || began_ns < r->grants_ns || grants_collect(keys, now))
+		return false;
+	r->grants_ns = began_ns + GRANTS_SHARE * (now_ns(r) - began_ns);
+	return knows ? grants_are_withdrawn(&r->backed_up, now, keys)
+		     : now->digest != s->checks.grants;
 }
 
 /* --- the thread --- */
+
+static bool is_due(struct backup_runner *r, const struct backup_schedule *s)
+{
+	return s->is_requested ||
+	       (now_ns(r) >= r->retry_ns &&
+		(backup_schedule_is_due(s, backup_site_now_s(&r->site)) || has_withdrawal(r, s)));
+}
 
 static uint32_t step(void *runner, bool timed_out)
 {
@@ -334,24 +163,53 @@ static uint32_t step(void *runner, bool timed_out)
 	const struct admin_commands *c = r->daemon;
 	struct keyspace *keys = store_keyspace(c->store);
 	struct backup_schedule s;
+	bool leads;
 
 	(void)timed_out;
-	age_backups(r);
-	if (!backup_schedule_get(keys, &s) && backup_schedule_is_due(&s, agreed_s(keys)) &&
-	    (s.is_requested || store_mono_ns(c->store) >= r->retry_ns) &&
-	    maintenance_runs_schedules(c->maintenance))
-		make_backup(r, &s);
+	if (!goes_on(r) || backup_schedule_get(keys, &s) || !*s.place.url)
+		return TICK_MS;
+	r->site.has_checks = replica_feature_level(c->replica) >= BACKUP_CHECKS_LEVEL;
+	leads = maintenance_runs_schedules(c->maintenance);
+	if (leads && is_due(r, &s)) {
+		r->retry_ns = backup_site_back_up(&r->site, &s) ? 0 : after_ns(r, &s, RETRY_S);
+		/* With a short interval, a backup may be due at every step. */
+		if (backup_schedule_get(keys, &s) || !*s.place.url)
+			return TICK_MS;
+	}
+	if (s.is_requested)
+		return TICK_MS;
+	if (r->site.has_checks)
+		check_access(r, &s);
+	if (leads && *s.checks.barred_why) /* the next step tries again */
+		(void)!backup_schedule_change(keys, forget_former_member, r);
+	if (leads && s.written_s && now_ns(r) >= r->rehearsal_ns &&
+	    !backup_site_rehearse(&r->site, &s))
+		r->rehearsal_ns = after_ns(r, &s, REHEARSAL_S);
 	return TICK_MS;
 }
 
 enum vs_err backup_runner_start(struct admin_commands *c, const struct keyring *tier_keys)
 {
 	struct backup_runner *r = calloc(1, sizeof *r);
+	struct node *node = replica_node(c->replica);
+	struct node_status st = {.id = 0};
 
 	if (!r)
 		return VS_ERR_NOMEM;
+	if (node)
+		node_status(node, &st);
 	r->daemon = c;
-	r->tier_keys = tier_keys;
+	r->site = (struct backup_site){.store = c->store,
+				       .tier_keys = tier_keys,
+				       .node = st.id,
+				       .timeout_ms = c->config->cluster.timeout_s * 1000,
+				       .threads = REPOSITORY_THREADS_MAX,
+				       .open = open_place,
+				       .save_open_files = save_open_files,
+				       .explain = explain,
+				       .goes_on = goes_on,
+				       .arg = r,
+				       .grants = &r->backed_up};
 	worker_init(&r->worker);
 	c->backups = r;
 	return worker_start(&r->worker, step, r);
@@ -363,6 +221,8 @@ void backup_runner_stop(struct admin_commands *c)
 		return;
 	(void)worker_stop(&c->backups->worker);
 	worker_fini(&c->backups->worker);
+	grants_fini(&c->backups->backed_up);
+	grants_fini(&c->backups->present);
 	free(c->backups);
 	c->backups = NULL;
 }

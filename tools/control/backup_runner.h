@@ -1,11 +1,8 @@
 /*
- * backup_runner: the thread that makes scheduled backups.
+ * backup_runner: the thread that decides when this node works for the backup schedule.
  *
- * Every daemon has one, and that of the node which runs the schedules does the work.  It lists the
- * repository, finds its own series there (series.h), takes the next number in the replicated
- * schedule, writes the backup, records the outcome and deletes what has expired.  A runner stops as
- * soon as another has taken a later number.  It deletes only objects that it listed before it took
- * its own, so even one that has not noticed yet harms no later backup.
+ * Every member checks that it can use the place.  The node that runs the schedules also makes the
+ * backups, and reads them back (backup_site.h).
  *
  * Thread rule: start and stop by one thread; wake from any.
  */

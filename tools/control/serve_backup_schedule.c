@@ -2,13 +2,17 @@
 
 #include "engine/object/object_api.h"
 #include "engine/repository/repository.h"
+#include "engine/repository/series.h"
 #include "engine/tier/pack/pack.h"
 #include "tools/common/mountinfo.h"
+#include "tools/config/config.h"
 #include "tools/control/backup_runner.h"
 #include "tools/s3/client/backup_place.h"
 #include "tools/s3/client/s3.h"
+#include "tools/s3/client/s3_versions.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,7 +21,8 @@
 
 #define NS_PER_S UINT64_C(1000000000)
 #define PROBE_MS 10000u
-#define PROBE_PATH BACKUP_PLACE_FOLDER "/" REPOSITORY_PROBE
+#define PROBE "probe"
+#define PROBE_PATH BACKUP_PLACE_FOLDER "/" PROBE
 #define FIRST_POLL_US 500u /* it grows slowly, so that a short backup is not prolonged */
 #define LAST_POLL_US 10000u
 
@@ -26,6 +31,9 @@ struct change {
 	uint64_t now_s;
 	uint64_t number; /* of the last attempt before it */
 	char *why;
+	bool deletes;
+	bool is_emptied;        /* the bucket that it names lacks the earlier backups */
+	const char *protection; /* of that bucket; or NULL */
 };
 
 static bool has_number(struct bytes request, const char *name, uint32_t *out)
@@ -105,34 +113,44 @@ static void remove_directory(const char *path)
 	rmdir(path);
 }
 
-struct probe {
-	const struct admin_commands *daemon;
-	const char *url;
-};
-
 /* Whatever the name of the endpoint or mount, a probe in this file system is a file here. */
-static bool is_in_own_store(void *arg)
+static bool is_in_own_store(const struct admin_commands *c, const char *url)
 {
-	const struct probe *p = arg;
 	char directory[MOUNTINFO_PATH_MAX], path[sizeof directory + sizeof PROBE_PATH];
 	struct object_path found;
 
-	if (backup_place_is_bucket(p->url))
-		snprintf(path, sizeof path, "%s/" PROBE_PATH, p->url + strlen("s3://"));
-	else if (mountinfo_store_path(p->url, directory))
+	if (backup_place_is_bucket(url))
+		snprintf(path, sizeof path, "%s/" PROBE_PATH, url + strlen("s3://"));
+	else if (mountinfo_store_path(url, directory))
 		snprintf(path, sizeof path, "%s/" PROBE_PATH, directory);
 	else
 		return false;
-	return !replica_barrier(p->daemon->replica) &&
-	       !object_api_find(store_keyspace(p->daemon->store), bytes_text(path), &found) &&
-	       found.id;
+	return !replica_barrier(c->replica) &&
+	       !object_api_find(store_keyspace(c->store), bytes_text(path), &found) && found.id;
 }
 
-static enum vs_err check_place(const struct admin_commands *c, const struct objstore_address *place,
-			       const struct vs_progress *progress, char *why)
+/* VS_ERR_LOOP: it is in the store that is to be backed up. */
+static enum vs_err probe(const struct admin_commands *c, const char *url, struct repository *r,
+			 struct change *change)
+{
+	enum vs_err err = repository_put(r, PROBE, bytes_text(PROBE), true);
+	const bool is_loop = !err && is_in_own_store(c, url);
+
+	if (!err && !is_loop && backup_place_is_bucket(url))
+		change->protection = s3_versions_protection(r->objects, PROBE);
+	if (!err)
+		err = repository_remove(r, PROBE);
+	return is_loop ? VS_ERR_LOOP : err;
+}
+
+/* To name an emptied bucket again is to begin anew there.  A directory may only lack its disk. */
+static enum vs_err check_place(const struct admin_commands *c, const struct backup_schedule *s,
+			       const struct vs_progress *progress, struct change *change)
 {
 	static const atomic_bool never = false;
-	struct repository r = {.progress = progress};
+	const struct objstore_address *place = &s->place;
+	struct repository r = {.progress = progress, .patience_ms = PROBE_MS};
+	char *why = change->why;
 	struct tier_state tier;
 	bool is_new = false;
 	enum vs_err err = tier_state_get(c->store, NULL, &tier);
@@ -147,7 +165,14 @@ static enum vs_err check_place(const struct admin_commands *c, const struct objs
 	if (!err)
 		err = backup_place_open(place, PROBE_MS, &never, &r.objects);
 	if (!err)
-		err = repository_probe(&r, is_in_own_store, &(struct probe){c, place->url});
+		err = repository_list(&r);
+	change->is_emptied = !err && series_is_absent(s, &r.inventory);
+	if (change->is_emptied && !backup_place_is_bucket(place->url)) {
+		snprintf(r.why, sizeof r.why, "%s", SERIES_ABSENT);
+		err = VS_ERR_INVAL;
+	}
+	if (!err)
+		err = probe(c, place->url, &r, change);
 	if (err && is_new)
 		remove_directory(place->url);
 	if (err == VS_ERR_LOOP)
@@ -161,6 +186,56 @@ static enum vs_err check_place(const struct admin_commands *c, const struct objs
 	return err;
 }
 
+/* --- deleting one backup --- */
+
+static const struct listed_backup *find_own(const struct inventory *v, uint64_t series,
+					    const char *id)
+{
+	for (size_t i = 0; i < v->backup_count; i++) {
+		char text[MANIFEST_NAME_MAX];
+
+		snprintf(text, sizeof text, "%016" PRIx64 "-%" PRIu64, series,
+			 v->backup[i].id.number);
+		if (v->backup[i].id.tier == series && !strcmp(text, id))
+			return &v->backup[i];
+	}
+	return NULL;
+}
+
+/* This deletes its manifest, and the next backup the parts that no other has. */
+static enum vs_err delete_backup(const struct admin_commands *c, const struct backup_schedule *s,
+				 const char *id, const struct vs_progress *progress, char *why)
+{
+	static const atomic_bool never = false;
+	struct repository r = {.progress = progress, .patience_ms = PROBE_MS};
+	const struct listed_backup *b = NULL;
+	char name[MANIFEST_NAME_MAX];
+	uint64_t series = 0;
+	enum vs_err err = backup_place_open(&s->place, PROBE_MS, &never, &r.objects);
+
+	if (!err)
+		err = repository_list(&r);
+	if (!err)
+		err = series_find_own(store_keyspace(c->store), &r.inventory, &series);
+	if (!err && !(b = find_own(&r.inventory, series, id))) {
+		snprintf(why, ADMIN_WHY_MAX,
+			 "this store has made no such backup there; see 'restore --list'");
+		err = VS_ERR_NOENT;
+	} else if (!err &&
+		   (b == series_newest(&r.inventory, series) || b->id.time_s >= s->good_s)) {
+		err = refuse(why,
+			     "a backup can be deleted only once there is a later one that is good");
+	} else if (!err) {
+		manifest_name(&b->id, name);
+		err = repository_remove(&r, name);
+	}
+	if (err && !*why)
+		snprintf(why, ADMIN_WHY_MAX, "cannot use %.250s: %s", s->place.url,
+			 *r.why ? r.why : vs_err_text(err));
+	repository_fini(&r);
+	return err;
+}
+
 /* --- changing the schedule --- */
 
 static void apply_place(const struct change *change, struct backup_schedule *s)
@@ -169,11 +244,13 @@ static void apply_place(const struct change *change, struct backup_schedule *s)
 
 	if (!has_place(change->request, &place))
 		return;
-	if (strcmp(place.url, s->place.url) != 0 ||
+	if (change->is_emptied || strcmp(place.url, s->place.url) != 0 ||
 	    strcmp(place.endpoint, s->place.endpoint) != 0) {
 		s->since_s = change->now_s;
 		s->written_s = s->good_s = 0;
-		s->is_running = s->is_plain = false;
+		s->is_plain &= change->is_emptied;
+		s->is_running = false;
+		s->checks = (struct backup_checks){.salt = 0};
 		s->is_requested = true;
 		s->error[0] = 0;
 	}
@@ -219,7 +296,7 @@ static enum vs_err apply(void *arg, struct backup_schedule *s)
 					   "s3:// address for it");
 	if (has_text(change->request, "key_file", s->key_file, sizeof s->key_file))
 		s->is_plain = has_flag(change->request, "plain");
-	s->is_requested |= has_flag(change->request, "now");
+	s->is_requested |= has_flag(change->request, "now") || change->deletes;
 	return apply_counts(change, s);
 }
 
@@ -247,25 +324,31 @@ static enum vs_err await_backup(struct keyspace *keys, uint64_t after,
 }
 
 static enum vs_err change_schedule(const struct admin_commands *c, struct bytes request,
-				   const struct vs_progress *progress, char *why)
+				   const struct vs_progress *progress, struct writer *w, char *why)
 {
 	struct keyspace *keys = store_keyspace(c->store);
-	struct change change = {request, keyspace_agreed_ns(keys) / NS_PER_S, 0, why};
+	struct change change = {request, keyspace_agreed_ns(keys) / NS_PER_S, .why = why};
 	struct backup_schedule trial;
 	struct objstore_address place;
+	char id[MANIFEST_NAME_MAX];
 	enum vs_err err = c->read_only ? VS_ERR_ROFS : VS_OK;
 
+	change.deletes = has_text(request, "delete", id, sizeof id);
 	/* A refused command must not leave a new directory behind. */
 	if (!err)
 		err = backup_schedule_get(keys, &trial);
 	if (!err)
 		err = apply(&change, &trial);
 	if (!err && has_place(request, &place))
-		err = check_place(c, &place, progress, why);
+		err = check_place(c, &trial, progress, &change);
+	if (!err && change.deletes)
+		err = delete_backup(c, &trial, id, progress, why);
 	if (!err)
 		err = backup_schedule_change(keys, apply, &change);
 	if (err)
 		return err;
+	if (change.protection)
+		admin_put_text(w, "protection", change.protection);
 	backup_runner_wake(c->backups);
 	return has_flag(request, "now") ? await_backup(keys, change.number, progress, why) : VS_OK;
 }
@@ -286,6 +369,7 @@ static enum vs_err put_schedule(const struct admin_commands *c, struct writer *w
 	struct keyspace *keys = store_keyspace(c->store);
 	struct backup_schedule s;
 	struct tier_state tier;
+	char series[17];
 	enum vs_err err = backup_schedule_get(keys, &s);
 
 	if (!err)
@@ -294,7 +378,12 @@ static enum vs_err put_schedule(const struct admin_commands *c, struct writer *w
 		return err;
 	admin_put_text(w, "place", s.place.url);
 	admin_put_text(w, "endpoint", s.place.endpoint);
+	admin_put_text(w, "region", s.place.region);
+	admin_put_number(w, "virtual_host", s.place.virtual_host);
+	snprintf(series, sizeof series, "%016" PRIx64, s.series);
+	admin_put_text(w, "series", s.written ? series : "");
 	admin_put_text(w, "key_file", s.key_file);
+	admin_put_text(w, "tier_key_file", c->config ? c->config->tier_key : "");
 	admin_put_number(w, "encrypted",
 			 *s.key_file || (!s.is_plain && (c->first_key_id || tier.key[0].id)));
 	admin_put_number(w, "every_s", s.every_s);
@@ -302,6 +391,8 @@ static enum vs_err put_schedule(const struct admin_commands *c, struct writer *w
 		admin_put_number(w, backup_period_name(p), s.keep[p]);
 	admin_put_number(w, "running", s.is_running || s.is_requested);
 	admin_put_text(w, "error", s.error);
+	admin_put_number(w, "barred_node", s.checks.barred_node);
+	admin_put_text(w, "barred_reason", s.checks.barred_why);
 	serve_put_backup_status(&s, keyspace_agreed_ns(keys) / NS_PER_S, w);
 	return VS_OK;
 }
@@ -309,8 +400,9 @@ static enum vs_err put_schedule(const struct admin_commands *c, struct writer *w
 enum vs_err serve_backup_schedule(void *arg, struct bytes request,
 				  const struct vs_progress *progress, struct writer *w, char *why)
 {
-	const enum vs_err err =
-		has_flag(request, "changes") ? change_schedule(arg, request, progress, why) : VS_OK;
+	const enum vs_err err = has_flag(request, "changes")
+					? change_schedule(arg, request, progress, w, why)
+					: VS_OK;
 
 	return err ? err : put_schedule(arg, w);
 }

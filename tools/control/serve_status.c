@@ -240,6 +240,9 @@ void serve_print_health_json(FILE *out, struct bytes status)
 				    json_integer((json_int_t)field.number));
 	if (!admin_find(status, "backup_age_s", ADMIN_NUMBER, &field))
 		json_object_set_new(json, "backup_age_s", json_integer((json_int_t)field.number));
+	if (!admin_find(status, "backup_verified_age_s", ADMIN_NUMBER, &field))
+		json_object_set_new(json, "backup_verified_age_s",
+				    json_integer((json_int_t)field.number));
 	json_line(out, json);
 }
 

@@ -421,11 +421,23 @@ static void check_backup_schedule(const struct health_facts *f, struct health *h
 	if (*s->error)
 		health_report(h, BACKUP_FAILING, 0, "the last scheduled backup failed%s%.200s",
 			      f->with_names ? ": " : "", f->with_names ? s->error : "");
+	else if (*s->checks.barred_why && s->checks.barred_node)
+		health_report(h, BACKUP_BARRED, s->checks.barred_node,
+			      "node %" PRIu32 " cannot use the place of the backups%s%.200s",
+			      s->checks.barred_node, f->with_names ? ": " : "",
+			      f->with_names ? s->checks.barred_why : "");
+	else if (*s->checks.barred_why)
+		health_report(h, BACKUP_BARRED, 0,
+			      "the place of the backups cannot be used%s%.200s",
+			      f->with_names ? ": " : "", f->with_names ? s->checks.barred_why : "");
 	if (backup_schedule_is_overdue(s, f->now_s))
 		health_report(h, BACKUP_OVERDUE, 0,
 			      s->good_s ? "the last good backup is %s old"
 					: "there is no good backup after %s",
 			      human_seconds(backup_schedule_age_s(s, f->now_s), age));
+	else if (backup_schedule_is_unverified(s, f->now_s))
+		health_report(h, BACKUP_UNVERIFIED, 0, "no backup has been read back for %s",
+			      human_seconds(f->now_s - s->checks.round_s, age));
 }
 
 static void check_backups(const struct tier_status *tier, struct health *h)

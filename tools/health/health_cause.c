@@ -227,6 +227,12 @@ static const struct {
 	[BACKUP_OVERDUE] = {"backup-overdue", HEALTH_DEGRADED,
 			    "run 'veristore-admin backup schedule --now' on a mount without ro, "
 			    "which makes one or names the cause"},
+	[BACKUP_BARRED] =
+		{"backup-failing", HEALTH_DEGRADED,
+		 "give every member the credentials, the key file and the directory of the "
+		 "schedule"},
+	[BACKUP_UNVERIFIED] = {"backup-overdue", HEALTH_DEGRADED,
+			       "run 'veristore-admin backup --verify', which names the cause"},
 	[SCHEDULE_FAILING] = {"snapshot-schedule-failing", HEALTH_DEGRADED,
 			      "delete snapshots that are no longer needed, or free space; the "
 			      "snapshot is then taken within seconds"},

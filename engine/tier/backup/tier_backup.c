@@ -72,117 +72,68 @@ static bool is_kept(const struct catalog *c, const struct backup_id *id)
 	return false;
 }
 
-/* A refusal concerns that object only, and sets *refused. */
-static enum vs_err remove_object(struct tier *t, const char *name, bool *refused)
-{
-	enum vs_err err = bucket_remove(t, name);
-
-	*refused |= err == VS_ERR_TIER_REFUSED;
-	return err == VS_ERR_TIER_REFUSED ? VS_OK : err;
-}
-
 /* A listing may omit the manifest of an expired backup, which must not outlive its parts. */
-static enum vs_err remove_unlisted(struct tier *t, const struct inventory *v,
-				   const struct catalog_entry *e)
+static enum vs_err remove_unlisted(struct tier_place *p, const struct catalog_entry *e)
 {
+	const struct listed_backup *listed;
 	char name[MANIFEST_NAME_MAX];
-	enum vs_err err;
+	const enum vs_err err = catalog_is_kept(e) ? VS_OK : tier_place_find(p, e, &listed);
 
-	if (catalog_is_kept(e) || inventory_backup(v, e->nonce))
-		return VS_OK;
-	tier_manifest_name(v->tier, e, name);
-	err = bucket_find(t, name);
-	return err == VS_ERR_NOENT ? VS_OK : bucket_remove(t, name);
+	tier_manifest_name(p->r.inventory.tier, e, name);
+	return !err || err == VS_ERR_NOENT ? VS_OK : bucket_remove(p->t, name);
 }
 
-/* Leaves in *v the manifests that remain. */
-static enum vs_err remove_manifests(struct tier *t, struct inventory *v, const struct catalog *c,
-				    bool *refused)
+static bool is_writable(void *tier, uint64_t done, uint64_t total)
 {
-	enum vs_err err = VS_OK;
-	size_t left = 0;
-
-	for (size_t i = 0; !err && i < v->backup_count; i++) {
-		char name[MANIFEST_NAME_MAX];
-		bool remains = is_kept(c, &v->backup[i].id);
-
-		manifest_name(&v->backup[i].id, name);
-		if (!remains) {
-			err = remove_object(t, name, &remains);
-			*refused |= remains;
-		}
-		if (remains)
-			v->backup[left++] = v->backup[i];
-	}
-	v->backup_count = left;
-	return err;
+	(void)done;
+	(void)total;
+	return !((const struct tier *)tier)->read_only;
 }
 
-static enum vs_err mark_parts(struct tier *t, struct inventory *v, const struct catalog_entry *e)
+/* Any part may belong to a kept backup that the listing lacks, until that expires. */
+static enum vs_err remove_parts(struct tier_place *p, const struct catalog *c)
 {
-	struct manifest m = {.part = NULL};
-	enum vs_err err = tier_manifest_get(t, v, e, &m);
-
-	for (size_t i = 0; !err && i < m.count; i++) {
-		struct listed_part *listed = inventory_part(v, m.part[i].nonce);
-
-		if (listed)
-			listed->used = true;
-	}
-	manifest_fini(&m);
-	return err;
-}
-
-static enum vs_err remove_parts(struct tier *t, struct inventory *v, const struct catalog *c,
-				bool *refused)
-{
+	const struct listed_backup *listed;
 	enum vs_err err = VS_OK;
 
 	for (uint32_t i = 0; !err && i < c->count; i++)
 		if (catalog_is_kept(&c->entry[i]))
-			err = mark_parts(t, v, &c->entry[i]);
-	for (size_t i = 0; !err && i < v->backup_count; i++)
-		if (!is_kept(c, &v->backup[i].id))
-			err = mark_parts(t, v,
-					 &(struct catalog_entry){.nonce = v->backup[i].id.nonce});
-	*refused |= err == VS_ERR_TIER_REFUSED;
-	/* Any part may belong to a manifest that cannot be read, until its backup expires. */
-	if (tier_manifest_is_unusable(err) || err == VS_ERR_TIER_REFUSED)
-		return VS_OK;
-	for (size_t i = 0; !err && i < v->part_count; i++) {
-		char name[MANIFEST_NAME_MAX];
-
-		manifest_part_name(v->tier, v->part[i].nonce, name);
-		if (!v->part[i].used)
-			err = t->read_only ? VS_ERR_COND : remove_object(t, name, refused);
-	}
-	return err;
+			err = tier_place_find(p, &c->entry[i], &listed);
+	return err == VS_ERR_NOENT ? VS_OK : err ? err : repository_remove_unused(&p->r);
 }
 
-enum vs_err tier_backup_sweep(struct tier *t, const struct tier_state *st, struct catalog *c,
-			      struct catalog *planned)
+/* Delete all objects that no kept backup of *planned uses, and update *c. */
+static enum vs_err remove_expired(struct tier *t, const struct tier_state *st, struct catalog *c,
+				  struct catalog *planned)
 {
-	struct inventory v = {.tier = st->id};
-	bool refused = false;
-	enum vs_err err = tier_inventory(t, &v);
+	const struct vs_progress progress = {is_writable, t};
+	struct tier_place p;
+	const struct inventory *v = &p.r.inventory;
+	enum vs_err removed = VS_OK, err = tier_place_list(t, st->id, &p);
 
 	vs_assert(!catalog_count(planned, BACKUP_RUNNING));
+	p.r.progress = &progress;
 	if (!err)
 		err = tier_catalog_change(t, c, planned);
 	for (uint32_t i = 0; !err && i < c->count; i++)
-		err = remove_unlisted(t, &v, &c->entry[i]);
+		err = remove_unlisted(&p, &c->entry[i]);
+	for (size_t i = 0; i < v->backup_count; i++)
+		v->backup[i].is_expired = !is_kept(c, &v->backup[i].id);
 	if (!err)
-		err = remove_manifests(t, &v, c, &refused);
-	if (!err)
-		err = remove_parts(t, &v, c, &refused);
+		removed = repository_remove_expired(&p.r);
+	if (!err && (!removed || removed == VS_ERR_TIER_REFUSED)) {
+		const enum vs_err of_parts = remove_parts(&p, c);
+
+		removed = of_parts ? of_parts : removed;
+	}
 	planned->count = 0;
 	for (const struct catalog_entry *e = c->entry; e < c->entry + c->count; e++)
-		if (e->state != BACKUP_EXPIRED || inventory_backup(&v, e->nonce))
+		if (e->state != BACKUP_EXPIRED || inventory_backup(v, e->nonce))
 			planned->entry[planned->count++] = *e;
-	inventory_fini(&v);
-	if (!err && planned->count < c->count)
+	repository_fini(&p.r);
+	if (!err && (!removed || removed == VS_ERR_TIER_REFUSED) && planned->count < c->count)
 		err = tier_catalog_change(t, c, planned);
-	return !err && refused ? VS_ERR_TIER_REFUSED : err;
+	return err ? err : removed == VS_ERR_INTR ? VS_ERR_COND : removed;
 }
 
 /* --- the schedule --- */
@@ -322,7 +273,7 @@ static enum vs_err sweep(struct tier *t, const struct tier_state *st, struct cat
 	if (!err)
 		err = check_successor(t, st, c, &planned);
 	if (!err)
-		err = tier_backup_sweep(t, st, c, &planned);
+		err = remove_expired(t, st, c, &planned);
 	t->backups.swept = !err;
 	t->backups.leftover = err != VS_OK;
 	return err;

@@ -7,52 +7,19 @@
  */
 #include "engine/tier/tier_backup_int.h"
 
-struct verification {
-	struct tier *t;
-	struct inventory inventory; /* a part is `used` once it has been read back */
-	const struct vs_progress *progress;
-};
-
-/* VS_ERR_NOENT, _BAD_SNAPSHOT: it is damaged. */
-static enum vs_err verify_part(struct verification *v, const struct manifest_part *part)
+static enum vs_err verify_backup(struct tier_place *p, struct catalog_entry *e)
 {
-	struct listed_part *listed = inventory_part(&v->inventory, part->nonce);
-	enum vs_err err;
+	const uint64_t suspect = p->t->watch.suspect_part;
+	const struct listed_backup *listed;
+	enum vs_err err = tier_place_find(p, e, &listed);
 
-	if (listed && (listed->used || (!v->progress && part->nonce != v->t->watch.suspect_part &&
-					listed->object_len == part->object_len)))
-		return VS_OK;
-	if (v->progress && !v->progress->step(v->progress->arg, 0, 0))
-		return VS_ERR_INTR;
-	err = tier_part_verify(v->t, v->inventory.tier, part);
-	if (listed)
-		listed->used = !err;
-	return err;
-}
-
-static enum vs_err verify_objects(struct verification *v, const struct catalog_entry *e)
-{
-	struct manifest m = {.part = NULL};
-	enum vs_err err = tier_manifest_get(v->t, &v->inventory, e, &m);
-
-	for (size_t i = 0; !err && i < m.count; i++)
-		err = verify_part(v, &m.part[i]);
-	manifest_fini(&m);
-	return err;
-}
-
-static enum vs_err verify_backup(struct verification *v, struct catalog_entry *e)
-{
-	enum vs_err err = verify_objects(v, e);
-
-	/* One mismatch may be a fault of the network.  Parts that have passed are not read again.
-	 */
-	if (err == VS_ERR_BAD_SNAPSHOT)
-		err = verify_objects(v, e);
+	if (!err)
+		err = p->r.progress ? repository_check(&p->r, listed, 0, UINT64_MAX)
+				    : repository_check(&p->r, listed, suspect, suspect);
 	if (err == VS_ERR_NOENT || err == VS_ERR_BAD_SNAPSHOT)
 		e->state = BACKUP_DAMAGED;
 	/* One with a key that was rotated out cannot be checked here. */
-	return tier_manifest_is_unusable(err) ? VS_OK : err;
+	return repository_is_unusable(err) ? VS_OK : err;
 }
 
 /* A restore takes the newest manifest.  After a crash or a take-over, that may be unrecorded. */
@@ -70,19 +37,20 @@ enum vs_err tier_backup_verify(struct tier *t, const struct tier_state *st,
 			       const struct vs_progress *read_back, struct catalog *c,
 			       bool *superseded)
 {
-	struct verification v = {t, {.tier = st->id}, read_back};
-	enum vs_err err = tier_inventory(t, &v.inventory);
+	struct tier_place p;
+	enum vs_err err = tier_place_list(t, st->id, &p);
 
+	p.r.progress = read_back;
 	for (uint32_t i = 0; !err && i < c->count; i++) {
 		if (c->entry[i].state == BACKUP_COMPLETE)
-			err = verify_backup(&v, &c->entry[i]);
+			err = verify_backup(&p, &c->entry[i]);
 		/* Health names that object.  A scrub must not call it verified. */
 		if (err == VS_ERR_TIER_REFUSED && !read_back)
 			err = VS_OK;
 	}
 	if (!err)
-		*superseded = is_superseded(&v.inventory, c);
-	inventory_fini(&v.inventory);
+		*superseded = is_superseded(&p.r.inventory, c);
+	repository_fini(&p.r);
 	return err;
 }
 

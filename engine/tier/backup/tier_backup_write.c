@@ -1,8 +1,8 @@
 /*
  * Writing one metadata backup: enter it in the catalog, pin the state, upload the parts that the
- * newest backup lacks, upload the manifest, and mark it complete.  Every object has a new random
- * name, so an interruption harms no earlier backup.
+ * newest backup lacks, upload the manifest, and mark it complete.
  */
+#include "engine/repository/backup_writer.h"
 #include "engine/tier/tier_backup_int.h"
 #include "engine/tier/tier_deferred_int.h"
 #include "engine/transfer/transfer.h"
@@ -15,117 +15,51 @@
 
 struct backup {
 	struct tier *t;
-	struct backup_id id;
-	struct inventory inventory;
-	struct manifest base; /* sorted by digest */
-	struct manifest manifest;
-	uint64_t lost;     /* damaged chunks */
-	bool is_partial;   /* it omits the deferred chunks */
-	bool verifies_all; /* shared parts */
+	struct tier_place place;
+	struct backup_writer writer;
+	uint64_t lost;   /* damaged chunks */
+	bool is_partial; /* it omits the deferred chunks */
 };
 
-static int by_digest(const void *a, const void *b)
-{
-	return memcmp(((const struct manifest_part *)a)->digest,
-		      ((const struct manifest_part *)b)->digest, MANIFEST_DIGEST_LEN);
-}
-
 /* Whether the base is small, or a backup after it was asked for. */
-static bool is_worth_verifying(const struct backup *b, const struct catalog_entry *base)
+static bool is_worth_verifying(struct tier *t, const struct manifest *base, uint64_t number)
 {
 	uint64_t requested, bytes = 0;
 
-	for (size_t i = 0; i < b->base.count; i++)
-		bytes += b->base.part[i].object_len;
+	for (size_t i = 0; i < base->count; i++)
+		bytes += base->part[i].object_len;
 	return bytes <= SMALL_BYTES ||
-	       (!tier_number_get(b->t->store, TIER_REQUEST, REQUEST_BACKUP, &requested) &&
-		requested > base->number);
+	       (!tier_number_get(t->store, TIER_REQUEST, REQUEST_BACKUP, &requested) &&
+		requested > number);
 }
 
 /* Without a usable base, or after a change of the key, all parts are uploaded. */
 static enum vs_err load_base(struct backup *b, const struct catalog *c)
 {
 	const struct catalog_entry *newest = catalog_newest(c, BACKUP_COMPLETE);
-	enum vs_err err =
-		newest ? tier_manifest_get(b->t, &b->inventory, newest, &b->base) : VS_ERR_NOENT;
+	struct manifest base = {.part = NULL};
+	enum vs_err err = newest ? tier_manifest_get(&b->place, newest, &base) : VS_ERR_NOENT;
 
-	if (err || b->base.key_id != b->manifest.key_id)
-		manifest_fini(&b->base);
-	else
-		qsort(b->base.part, b->base.count, sizeof *b->base.part, by_digest);
-	b->verifies_all = newest && is_worth_verifying(b, newest);
-	return tier_manifest_is_unusable(err) || err == VS_ERR_TIER_REFUSED ? VS_OK : err;
-}
-
-/*
- * A listing also shows objects that are archived, so read from each part.  Read all of it at least
- * now and then, or a damaged part that never changes would spoil every later backup.
- */
-static enum vs_err check_shared(const struct backup *b, const struct manifest_part *part)
-{
-	char name[MANIFEST_NAME_MAX];
-	uint8_t byte;
-
-	if (b->verifies_all || part->nonce % VERIFY_EVERY == b->id.number % VERIFY_EVERY)
-		return tier_part_verify(b->t, b->id.tier, part);
-	manifest_part_name(b->id.tier, part->nonce, name);
-	return bucket_get_object(b->t, name, 0, &byte, 1);
-}
-
-/* The part with the same content, if the bucket still returns it. */
-static const struct manifest_part *find_in_base(const struct backup *b,
-						const struct manifest_part *part)
-{
-	const struct manifest_part *old =
-		b->base.count ? bsearch(part, b->base.part, b->base.count, sizeof *part, by_digest)
-			      : NULL;
-	const struct listed_part *listed = old ? inventory_part(&b->inventory, old->nonce) : NULL;
-
-	if (!listed || listed->object_len != old->object_len)
-		return NULL;
-	return check_shared(b, old) ? NULL : old;
-}
-
-/* Older backups expire in favour of this one, so the server's receipt is not enough. */
-static enum vs_err put_and_compare(struct tier *t, const char *name, struct blob object)
-{
-	uint8_t *copy = malloc(object.len);
-	enum vs_err err = copy ? bucket_put(t, name, bytes_of(object.p, object.len)) : VS_ERR_NOMEM;
-
-	if (!err)
-		err = bucket_get_object(t, name, 0, copy, (uint32_t)object.len);
-	if (!err && memcmp(copy, object.p, object.len) != 0)
-		err = VS_ERR_BAD_SNAPSHOT;
-	free(copy);
-	return err;
-}
-
-static enum vs_err add_part(struct backup *b, struct bytes content)
-{
-	struct manifest_part part = {.nonce = tier_random(b->t)};
-	const struct manifest_part *old;
-	char name[MANIFEST_NAME_MAX];
-	struct blob object;
-	enum vs_err err = manifest_digest(content, part.digest);
-
-	if (err)
-		return err;
-	old = find_in_base(b, &part);
-	if (old)
-		return manifest_add(&b->manifest, old);
-	manifest_part_name(b->id.tier, part.nonce, name);
-	err = envelope_seal(b->t->config.keys, b->manifest.key_id, name, content, &object);
-	if (err)
-		return err;
-	part.object_len = (uint32_t)object.len;
-	err = put_and_compare(b->t, name, object);
-	free(object.p);
-	return err ? err : manifest_add(&b->manifest, &part);
+	if (!err && base.key_id == b->writer.manifest.key_id)
+		err = backup_writer_build_on(&b->writer, &base,
+					     is_worth_verifying(b->t, &base, newest->number)
+						     ? 1
+						     : VERIFY_EVERY,
+					     1);
+	manifest_fini(&base);
+	return repository_is_unusable(err) || err == VS_ERR_TIER_REFUSED ? VS_OK : err;
 }
 
 static bool is_abandoned(const struct tier *t)
 {
 	return t->stop || t->read_only || t->store->follows;
+}
+
+static bool goes_on(void *tier, uint64_t done, uint64_t total)
+{
+	(void)done;
+	(void)total;
+	return !is_abandoned(tier);
 }
 
 static void count_lost(void *backup, const struct store_chunk *c, enum vs_err err)
@@ -146,18 +80,20 @@ static enum vs_err add_parts(struct backup *b, const struct store_pin *pin)
 	uint8_t *buf = malloc(TRANSFER_PART_MAX);
 	enum vs_err err = buf ? transfer_export_open(b->t->store, pin, &config, &x) : VS_ERR_NOMEM;
 
+	b->writer.salt = tier_random(b->t);
 	for (size_t len = 1; !err && len;) {
 		const uint64_t began_ms = tier_now_ms();
 
-		err = is_abandoned(b->t) ? VS_ERR_COND : transfer_export_part(x, buf, &len);
+		err = transfer_export_part(x, buf, &len);
 		if (!err && len)
-			err = add_part(b, bytes_of(buf, len));
+			err = backup_writer_put(&b->writer, b->writer.manifest.count,
+						bytes_of(buf, len));
 		/* The pin keeps segments from being evicted, but only until this loop ends. */
 		tier_cache_excuse(b->t, began_ms);
 	}
 	transfer_export_close(x);
 	free(buf);
-	return err;
+	return backup_writer_flush(&b->writer, err);
 }
 
 /* Read the pinned state of the tier, which must have this backup's entry and key. */
@@ -173,8 +109,9 @@ static enum vs_err check_pin(const struct backup *b, const struct store_pin *pin
 	if (err)
 		return err;
 	running = catalog_newest(&c, BACKUP_RUNNING);
-	return running && running->nonce == b->id.nonce && st->mode == TIER_ACTIVE &&
-			       st->id == b->id.tier && st->key[0].id == b->manifest.key_id
+	return running && running->nonce == b->writer.id.nonce && st->mode == TIER_ACTIVE &&
+			       st->id == b->writer.id.tier &&
+			       st->key[0].id == b->writer.manifest.key_id
 		       ? VS_OK
 		       : VS_ERR_COND;
 }
@@ -184,7 +121,7 @@ static enum vs_err add_parts_without_deferred(struct backup *b, const struct sto
 {
 	enum vs_err err;
 
-	b->manifest.count = 0;
+	b->writer.manifest.count = 0;
 	b->lost = 0;
 	b->is_partial = true;
 	b->t->backups.partial = pin;
@@ -193,7 +130,7 @@ static enum vs_err add_parts_without_deferred(struct backup *b, const struct sto
 	if (!err)
 		tier_log(b->t, TIER_EVENT_ERROR,
 			 "metadata backup %" PRIu64 " lacks the file data that the bucket refuses",
-			 b->id.number);
+			 b->writer.id.number);
 	return err;
 }
 
@@ -209,7 +146,7 @@ static enum vs_err upload_state(struct backup *b, struct tier_state *pinned)
 	if (!err) {
 		err = check_pin(b, pin, pinned);
 		if (!err)
-			err = tier_backup_note_grants(t, pin, b->id.number);
+			err = tier_backup_note_grants(t, pin, b->writer.id.number);
 		if (!err)
 			err = add_parts(b, pin);
 		if ((err == VS_ERR_TIER_REFUSED || err == VS_ERR_TIER_DOWN) &&
@@ -223,32 +160,17 @@ static enum vs_err upload_state(struct backup *b, struct tier_state *pinned)
 	return err;
 }
 
-static enum vs_err upload_manifest(struct backup *b)
-{
-	char name[MANIFEST_NAME_MAX];
-	struct blob object;
-	enum vs_err err;
-
-	manifest_name(&b->id, name);
-	err = manifest_seal(&b->manifest, b->t->config.keys, name, &object);
-	if (err)
-		return err;
-	err = put_and_compare(b->t, name, object);
-	free(object.p);
-	return err;
-}
-
 /* The number also exceeds those of a store that this one has taken over from. */
 static enum vs_err begin(struct backup *b, struct catalog *c)
 {
-	const struct inventory *v = &b->inventory;
+	const struct inventory *v = &b->place.r.inventory;
 	uint64_t listed = v->backup_count ? v->backup[v->backup_count - 1].id.number : 0;
 	struct catalog next = *c;
 
-	b->id.number = c->next > listed ? c->next : listed + 1;
-	b->id.time_s = tier_now_s(b->t);
-	b->id.nonce = tier_random(b->t);
-	catalog_begin(&next, b->id.number, b->id.time_s, b->id.nonce);
+	b->writer.id.number = c->next > listed ? c->next : listed + 1;
+	b->writer.id.time_s = tier_now_s(b->t);
+	b->writer.id.nonce = tier_random(b->t);
+	catalog_begin(&next, b->writer.id.number, b->writer.id.time_s, b->writer.id.nonce);
 	next.keep_s = tier_backup_keep_s(b->t, c);
 	return tier_catalog_change(b->t, c, &next);
 }
@@ -260,15 +182,15 @@ static enum vs_err run(struct backup *b, struct catalog *c)
 	enum vs_err recorded, err = load_base(b, c);
 
 	if (!err)
-		err = tier_backup_note_key(b->t, b->manifest.key_id, b->id.number);
+		err = tier_backup_note_key(b->t, b->writer.manifest.key_id, b->writer.id.number);
 	if (!err)
 		err = upload_state(b, &pinned);
 	if (!err && (b->lost || b->is_partial))
-		err = tier_backup_note_lack(b->t, b->id.number);
+		err = tier_backup_note_lack(b->t, b->writer.id.number);
 	if (!err)
-		err = upload_manifest(b);
+		err = backup_writer_finish(&b->writer, &(struct listed_backup){.object_len = 0});
 	/* The next leader, or the next start, finds the entry and lets it expire. */
-	if (err && is_abandoned(b->t))
+	if (err == VS_ERR_INTR || (err && is_abandoned(b->t)))
 		return VS_ERR_COND;
 	if (err)
 		catalog_fail(&next, err);
@@ -280,11 +202,17 @@ static enum vs_err run(struct backup *b, struct catalog *c)
 
 enum vs_err tier_backup_write(struct tier *t, const struct tier_state *st, struct catalog *c)
 {
-	struct backup b = {.t = t, .id.tier = st->id, .inventory.tier = st->id};
-	enum vs_err err = tier_write_key(t, st, &b.manifest.key_id);
+	const struct vs_progress progress = {goes_on, t};
+	/* Older backups expire in favour of this one, so the server's receipt is not enough. */
+	struct backup b = {.t = t, .writer = {&b.place.r, .id.tier = st->id, .compares = true}};
+	enum vs_err err = tier_write_key(t, st, &b.writer.manifest.key_id);
 
 	if (!err)
-		err = tier_inventory(t, &b.inventory);
+		err = tier_place_list(t, st->id, &b.place);
+	b.place.r.progress = &progress;
+	/* Waiting does not help with data that the bucket is known to fail on. */
+	if (!tier_check_deferred(t, (struct chunk_id){0, 0}, st->next))
+		b.place.r.patience_ms = t->config.timeout_ms;
 	if (!err)
 		err = begin(&b, c);
 	if (!err)
@@ -293,9 +221,8 @@ enum vs_err tier_backup_write(struct tier *t, const struct tier_state *st, struc
 		tier_log(t, TIER_EVENT_ERROR,
 			 "metadata backup %" PRIu64 " lacks %" PRIu64
 			 " chunks that are damaged and in no pack; run 'veristore-admin scrub'",
-			 b.id.number, b.lost);
-	manifest_fini(&b.manifest);
-	manifest_fini(&b.base);
-	inventory_fini(&b.inventory);
+			 b.writer.id.number, b.lost);
+	backup_writer_fini(&b.writer);
+	repository_fini(&b.place.r);
 	return err;
 }

@@ -9,7 +9,6 @@
 #include "engine/tier/tier_deferred_int.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 
 #define KEEP_DEFAULT_S 86400u
 #define FAULTS_CHECKED 1024u /* by one status */
@@ -438,27 +437,49 @@ void tier_backup_status(struct tier *t, const struct tier_state *st, struct tier
 
 /* --- what the bucket has --- */
 
-static enum vs_err list_all(struct tier *t, const char *prefix, struct inventory *v)
+static struct tier *tier_of(struct objstore *o, char *why)
 {
-	struct objstore_listing listing = {.prefix = prefix, .each = inventory_add, .arg = v};
-	enum vs_err err;
-
-	do
-		err = bucket_list_prefix(t, &listing);
-	while (!err && *listing.token);
-	return err;
+	*why = 0; /* the bucket keeps the reasons */
+	return ((struct tier_place *)o)->t;
 }
 
-enum vs_err tier_inventory(struct tier *t, struct inventory *v)
+static enum vs_err put(struct objstore *o, const char *name, struct bytes data, bool *confirmed,
+		       char *why)
 {
-	char parts[MANIFEST_NAME_MAX];
-	enum vs_err err = list_all(t, MANIFEST_FOLDER, v);
+	*confirmed = true;
+	return bucket_put(tier_of(o, why), name, data);
+}
 
-	manifest_part_name(v->tier, 0, parts);
-	strrchr(parts, '/')[1] = 0;
-	if (!err)
-		err = list_all(t, parts, v);
-	return err ? err : inventory_finish(v);
+static enum vs_err get(struct objstore *o, const char *name, uint32_t off, void *buf, uint32_t len,
+		       char *why)
+{
+	return bucket_get_object(tier_of(o, why), name, off, buf, len);
+}
+
+static enum vs_err erase(struct objstore *o, const char *name, char *why)
+{
+	return bucket_remove(tier_of(o, why), name);
+}
+
+static enum vs_err list(struct objstore *o, struct objstore_listing *listing, char *why)
+{
+	return bucket_list_prefix(tier_of(o, why), listing);
+}
+
+void tier_place_init(struct tier *t, struct tier_place *p)
+{
+	*p = (struct tier_place){.objects = {.put = put, .get = get, .remove = erase, .list = list},
+				 .t = t,
+				 .r = {.objects = &p->objects, .keys = t->config.keys}};
+}
+
+enum vs_err tier_place_list(struct tier *t, uint64_t tier, struct tier_place *p)
+{
+	enum vs_err err;
+
+	tier_place_init(t, p);
+	err = repository_list(&p->r);
+	return err ? err : repository_choose_series(&p->r, tier);
 }
 
 void tier_manifest_name(uint64_t tier, const struct catalog_entry *e, char name[MANIFEST_NAME_MAX])
@@ -466,46 +487,25 @@ void tier_manifest_name(uint64_t tier, const struct catalog_entry *e, char name[
 	manifest_name(&(struct backup_id){tier, e->number, e->time_s, e->nonce}, name);
 }
 
-enum vs_err tier_manifest_get(struct tier *t, const struct inventory *v,
-			      const struct catalog_entry *e, struct manifest *out)
+enum vs_err tier_place_find(struct tier_place *p, const struct catalog_entry *e,
+			    const struct listed_backup **out)
 {
-	const struct listed_backup *b = inventory_backup(v, e->nonce);
-	char name[MANIFEST_NAME_MAX];
-	uint8_t *object;
-	enum vs_err err;
-
-	if (!b) {
-		tier_manifest_name(v->tier, e, name);
-		err = bucket_find(t, name);
-		return err ? err : VS_ERR_TIER_REFUSED;
-	}
-	manifest_name(&b->id, name);
-	object = malloc(b->object_len);
-	err = object ? bucket_get_object(t, name, 0, object, b->object_len) : VS_ERR_NOMEM;
-	if (!err)
-		err = manifest_open(out, t->config.keys, name,
-				    (struct blob){object, b->object_len});
-	free(object);
-	return err;
-}
-
-enum vs_err tier_part_verify(struct tier *t, uint64_t tier, const struct manifest_part *part)
-{
-	struct blob object = {malloc(part->object_len), part->object_len}, content = {NULL, 0};
 	char name[MANIFEST_NAME_MAX];
 	enum vs_err err;
 
-	manifest_part_name(tier, part->nonce, name);
-	err = object.p ? bucket_get_object(t, name, 0, object.p, part->object_len) : VS_ERR_NOMEM;
-	if (!err)
-		err = manifest_open_part(part, t->config.keys, name, object, &content);
-	free(content.p);
-	free(object.p);
-	return err;
+	*out = inventory_backup(&p->r.inventory, e->nonce);
+	if (*out)
+		return VS_OK;
+	tier_manifest_name(p->r.inventory.tier, e, name);
+	err = bucket_find(p->t, name);
+	return err ? err : VS_ERR_TIER_REFUSED;
 }
 
-bool tier_manifest_is_unusable(enum vs_err err)
+enum vs_err tier_manifest_get(struct tier_place *p, const struct catalog_entry *e,
+			      struct manifest *out)
 {
-	return err == VS_ERR_NOENT || err == VS_ERR_BAD_SNAPSHOT || err == VS_ERR_NO_KEY ||
-	       err == VS_ERR_NEWER_FORMAT;
+	const struct listed_backup *listed;
+	const enum vs_err err = tier_place_find(p, e, &listed);
+
+	return err ? err : repository_get_manifest(&p->r, listed, out);
 }

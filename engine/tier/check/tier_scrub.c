@@ -365,13 +365,13 @@ static enum vs_err list_newest_backup(struct scrub *s)
 static enum vs_err load_manifest(const struct scrub *s, const struct catalog_entry *e)
 {
 	struct tier_watch *w = &s->t->watch;
-	struct inventory v = {.tier = s->st.id};
-	enum vs_err err = tier_inventory(s->t, &v);
+	struct tier_place p;
+	enum vs_err err = tier_place_list(s->t, s->st.id, &p);
 
 	manifest_fini(&w->manifest);
 	if (!err)
-		err = tier_manifest_get(s->t, &v, e, &w->manifest);
-	inventory_fini(&v);
+		err = tier_manifest_get(&p, e, &w->manifest);
+	repository_fini(&p.r);
 	if (err)
 		manifest_fini(&w->manifest);
 	if (err == VS_ERR_NO_KEY || err == VS_ERR_NEWER_FORMAT)
@@ -398,7 +398,7 @@ static enum vs_err sample_manifest(struct scrub *s)
 	err = bucket_get_object(s->t, name, 0, &(uint8_t){0}, 1);
 	if (!err && s->t->watch.backup != newest->nonce)
 		err = load_manifest(s, newest);
-	if (!tier_manifest_is_unusable(err))
+	if (!repository_is_unusable(err))
 		return err == VS_ERR_TIER_REFUSED ? VS_OK : err;
 	s->t->backups.doubted = true;
 	return VS_OK;
@@ -419,13 +419,15 @@ static enum vs_err next_part(struct scrub *s)
 {
 	struct tier_watch *w = &s->t->watch;
 	const struct manifest_part *part;
+	struct tier_place p;
 	enum vs_err err;
 
 	if (!w->manifest.count || (s->depth == DEPTH_CONTENT && tier_is_shared(s->t, &s->st)))
 		return VS_OK;
 	part = &w->manifest.part[s->at->part % w->manifest.count];
+	tier_place_init(s->t, &p);
 	err = s->depth == DEPTH_SAMPLE ? sample_part(s, part)
-				       : tier_part_verify(s->t, s->st.id, part);
+				       : repository_get_part(&p.r, s->st.id, part, NULL);
 	if (err == VS_ERR_NOENT || err == VS_ERR_BAD_SNAPSHOT) {
 		w->suspect_part = part->nonce;
 		s->t->backups.doubted = true;

@@ -108,16 +108,17 @@ static bool is_in_catalog(const struct catalog *c, const struct backup_id *id)
 
 static enum vs_err find_newer_backup(struct tier *t, const struct tier_state *st, uint64_t *number)
 {
-	struct inventory v = {.tier = st->id};
+	struct tier_place p;
 	struct catalog c;
-	enum vs_err err = tier_inventory(t, &v);
+	enum vs_err err = tier_place_list(t, st->id, &p);
+	const struct inventory v = p.r.inventory;
 
 	*number = 0;
 	if (!err)
 		err = tier_catalog_get(t->store, NULL, &c);
 	if (!err && v.backup_count && !is_in_catalog(&c, &v.backup[v.backup_count - 1].id))
 		*number = v.backup[v.backup_count - 1].id.number;
-	inventory_fini(&v);
+	repository_fini(&p.r);
 	return err;
 }
 

@@ -1,71 +1,35 @@
-/* Restoring a metadata backup.  There is no store yet, so this talks to the bucket by itself. */
+/* Restoring a metadata backup.  There is no store yet, so it opens the bucket by itself. */
 #include "engine/tier/tier_restore.h"
 
 #include "engine/store/store_build.h"
 #include "engine/tier/tier_backup_int.h"
 
 #include <stdlib.h>
-#include <unistd.h>
 
-#define ATTEMPTS 6u
 #define CHECKERS 16u
-#define BACKOFF_US 50000u
 
 struct tier_restore {
 	const struct tier_config *config;
 	char *why;
 	atomic_bool stop; /* never set: a restore is interrupted between requests */
-	struct objstore *bucket;
-	struct inventory inventory;
-	struct inventory intact; /* parts that passed the last check; the next backup shares most */
+	struct repository repository;
 	struct backup_id id;
 	struct manifest manifest;
 	const struct vs_progress *progress;
 	struct tier_restore_result result;
 };
 
-static bool retry(enum vs_err err, uint32_t *attempts)
+static enum vs_err explain(struct tier_restore *r, enum vs_err err)
 {
-	if (err != VS_ERR_TIER_DOWN || ++*attempts == ATTEMPTS)
-		return false;
-	usleep(BACKOFF_US << (*attempts - 1));
-	return true;
-}
-
-static enum vs_err list_all(struct tier_restore *r, struct objstore_listing *listing)
-{
-	enum vs_err err;
-
-	do {
-		uint32_t attempts = 0;
-
-		do
-			err = r->bucket->list(r->bucket, listing, r->why);
-		while (retry(err, &attempts));
-	} while (!err && *listing->token);
+	if (err == VS_ERR_TIER_DOWN || err == VS_ERR_TIER_REFUSED)
+		memcpy(r->why, r->repository.why, OBJSTORE_WHY_MAX);
+	r->repository.progress = NULL;
 	return err;
-}
-
-/* The caller frees out->p, after an error too. */
-static enum vs_err download(struct tier_restore *r, const char *name, uint32_t len,
-			    struct blob *out)
-{
-	uint32_t attempts = 0;
-	enum vs_err err;
-
-	*out = (struct blob){malloc(len), len};
-	if (!out->p)
-		return VS_ERR_NOMEM;
-	do
-		err = r->bucket->get(r->bucket, name, 0, out->p, len, r->why);
-	while (retry(err, &attempts));
-	return err == VS_ERR_NOENT ? VS_ERR_BAD_SNAPSHOT : err;
 }
 
 enum vs_err tier_restore_open(const struct tier_config *config, char *why,
 			      struct tier_restore **out)
 {
-	struct objstore_listing listing = {.prefix = MANIFEST_FOLDER, .each = inventory_add};
 	struct tier_restore *r = calloc(1, sizeof *r);
 	enum vs_err err;
 
@@ -73,12 +37,12 @@ enum vs_err tier_restore_open(const struct tier_config *config, char *why,
 		return VS_ERR_NOMEM;
 	r->config = config;
 	r->why = why;
-	listing.arg = &r->inventory;
-	err = config->open(config->arg, &config->address, config->timeout_ms, &r->stop, &r->bucket);
+	r->repository =
+		(struct repository){.keys = config->keys, .patience_ms = config->timeout_ms};
+	err = config->open(config->arg, &config->address, config->timeout_ms, &r->stop,
+			   &r->repository.objects);
 	if (!err)
-		err = list_all(r, &listing);
-	if (!err)
-		err = inventory_finish(&r->inventory);
+		err = explain(r, repository_list(&r->repository));
 	if (err)
 		tier_restore_close(r);
 	else
@@ -90,93 +54,34 @@ void tier_restore_close(struct tier_restore *r)
 {
 	if (!r)
 		return;
-	if (r->bucket)
-		r->bucket->close(r->bucket);
-	inventory_fini(&r->inventory);
-	inventory_fini(&r->intact);
+	repository_fini(&r->repository);
 	manifest_fini(&r->manifest);
 	free(r);
 }
 
 const struct inventory *tier_restore_inventory(const struct tier_restore *r)
 {
-	return &r->inventory;
+	return &r->repository.inventory;
 }
 
-static enum vs_err choose_once(struct tier_restore *r, const struct listed_backup *b)
-{
-	char name[MANIFEST_NAME_MAX];
-	struct blob object;
-	enum vs_err err;
-
-	r->id = b->id;
-	manifest_fini(&r->manifest);
-	manifest_name(&b->id, name);
-	err = download(r, name, b->object_len, &object);
-	if (!err)
-		err = manifest_open(&r->manifest, r->config->keys, name, object);
-	free(object.p);
-	return !err && r->config->keys && !r->manifest.key_id ? VS_ERR_ACCES : err;
-}
-
-/* One mismatch may be a fault of the network. */
 enum vs_err tier_restore_choose(struct tier_restore *r, const struct listed_backup *b)
 {
-	enum vs_err err = choose_once(r, b);
+	const enum vs_err err =
+		explain(r, repository_get_manifest(&r->repository, b, &r->manifest));
 
-	return tier_manifest_is_unusable(err) ? choose_once(r, b) : err;
-}
-
-static enum vs_err read_part_once(struct tier_restore *r, const struct manifest_part *part,
-				  struct blob *content)
-{
-	char name[MANIFEST_NAME_MAX];
-	struct blob object;
-	enum vs_err err;
-
-	manifest_part_name(r->id.tier, part->nonce, name);
-	err = download(r, name, part->object_len, &object);
-	if (!err)
-		err = manifest_open_part(part, r->config->keys, name, object, content);
-	free(object.p);
-	return err;
-}
-
-static enum vs_err read_part(struct tier_restore *r, const struct manifest_part *part,
-			     struct blob *content)
-{
-	enum vs_err err = read_part_once(r, part, content);
-
-	if (!tier_manifest_is_unusable(err))
-		return err;
-	free(content->p);
-	*content = (struct blob){NULL, 0};
-	return read_part_once(r, part, content);
+	r->id = b->id;
+	return !err && r->config->keys && !r->manifest.key_id ? VS_ERR_ACCES : err;
 }
 
 enum vs_err tier_restore_check(struct tier_restore *r, const struct listed_backup *b,
 			       const struct vs_progress *p)
 {
-	struct inventory intact = {.tier = b->id.tier};
 	enum vs_err err = tier_restore_choose(r, b);
 
-	for (size_t i = 0; !err && i < r->manifest.count; i++) {
-		const struct manifest_part *part = &r->manifest.part[i];
-		struct blob content = {NULL, 0};
-		char name[MANIFEST_NAME_MAX];
-
-		if (!p->step(p->arg, i, r->manifest.count))
-			err = VS_ERR_INTR;
-		else if (r->intact.tier != intact.tier || !inventory_part(&r->intact, part->nonce))
-			err = read_part(r, part, &content);
-		free(content.p);
-		manifest_part_name(intact.tier, part->nonce, name);
-		if (!err)
-			inventory_add(&intact, name, part->object_len);
-	}
-	inventory_fini(&r->intact);
-	r->intact = intact;
-	return inventory_finish(&r->intact) ? VS_ERR_NOMEM : err;
+	r->repository.progress = p;
+	if (!err && r->repository.inventory.tier != r->id.tier)
+		err = repository_list_parts(&r->repository, r->id.tier);
+	return explain(r, err ? err : repository_check(&r->repository, b, 0, UINT64_MAX));
 }
 
 /* --- the imported state --- */
@@ -380,7 +285,7 @@ static enum vs_err import_part(struct tier_restore *r, struct transfer_import *i
 			       const struct manifest_part *part)
 {
 	struct blob content = {NULL, 0};
-	enum vs_err err = read_part(r, part, &content);
+	enum vs_err err = repository_get_part(&r->repository, r->id.tier, part, &content);
 
 	if (!err)
 		err = transfer_import_part(im, bytes_of(content.p, content.len));
@@ -400,11 +305,12 @@ enum vs_err tier_restore_run(struct tier_restore *r, const struct transfer_impor
 	struct transfer_import *im = NULL;
 	enum vs_err err = transfer_import_open(&config, &im);
 
-	r->progress = p;
+	r->progress = r->repository.progress = p;
 	for (size_t i = 0; !err && i < r->manifest.count; i++)
 		err = p->step(p->arg, i, r->manifest.count)
 			      ? import_part(r, im, &r->manifest.part[i])
 			      : VS_ERR_INTR;
+	err = explain(r, err);
 	if (!err)
 		err = transfer_import_finish(im, &imported);
 	transfer_import_close(im);

@@ -35,6 +35,9 @@ struct objstore_listing {
 	char token[OBJSTORE_TOKEN_MAX]; /* empty before the first page and after the last */
 	void (*each)(void *arg, const char *name, uint64_t len);
 	void *arg;
+	/* Of the object that each is called for, if the store says so. */
+	bool is_archived;  /* it cannot be read without a request to bring it back */
+	uint64_t stored_s; /* the server's Unix time of its upload */
 };
 
 struct objstore {

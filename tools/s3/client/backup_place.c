@@ -1,9 +1,16 @@
 #include "tools/s3/client/backup_place.h"
 
+#include "engine/tier/bucket/bucket_reply.h"
 #include "tools/common/directory_store.h"
 #include "tools/s3/client/s3.h"
 
 #include <stdio.h>
+
+bool backup_place_is_full(const char *why)
+{
+	return bytes_starts(bytes_text(why), bytes_text(BUCKET_FULL)) ||
+	       bytes_starts(bytes_text(why), bytes_text(DIRECTORY_FULL));
+}
 
 enum vs_err backup_place_open(const struct objstore_address *place, uint32_t timeout_ms,
 			      const atomic_bool *stop, struct objstore **out)

@@ -17,6 +17,9 @@ static inline bool backup_place_is_bucket(const char *url)
 	return !strncmp(url, "s3://", 5);
 }
 
+/* Whether the reason for a refusal is the lack of space. */
+bool backup_place_is_full(const char *why);
+
 /* place->url is an s3:// address or a directory.  As objstore_open_fn; VS_ERR_NAMETOOLONG. */
 enum vs_err VS_MUST_USE backup_place_open(const struct objstore_address *place, uint32_t timeout_ms,
 					  const atomic_bool *stop, struct objstore **out);

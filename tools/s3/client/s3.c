@@ -57,8 +57,9 @@ struct request {
 	const char *method;
 	bool listing;
 	char target[URL_MAX]; /* the query of a listing, or else the object's key; encoded */
-	char md5[2 * MD5_LEN], range[32]; /* headers, or empty */
-	struct bytes body;                /* to send */
+	char query[3 * S3_VERSION_MAX + 16]; /* of an object; encoded */
+	char md5[2 * MD5_LEN], range[32];    /* headers, or empty */
+	struct bytes body;                   /* to send */
 	size_t sent;
 	struct writer data; /* for a partial reply */
 	char *text;         /* any other reply; the caller frees it */
@@ -71,7 +72,8 @@ struct request {
 	curl_off_t up, down; /* bytes so far */
 	uint32_t segments;   /* of TCP */
 	char content_range[64], expiration[16];
-	char etag[2 * MD5_LEN + 4], version[8], region[64], date[64], location[S3_HOST_MAX];
+	char etag[2 * MD5_LEN + 4], version[S3_VERSION_MAX], region[64], date[64],
+		location[S3_HOST_MAX];
 	struct s3_reply reply;
 };
 
@@ -86,18 +88,30 @@ fail(enum vs_err err, char *why, const char *format, ...)
 	return err;
 }
 
-/* Append text to the target, percent-encoded except for the unreserved characters and `keep`. */
-static void append(struct request *r, const char *text, const char *keep)
+/* Append text, percent-encoded except for the unreserved characters and `keep`. */
+static void append_to(char *out, size_t cap, const char *text, const char *keep)
 {
-	size_t len = strlen(r->target);
+	size_t len = strlen(out);
 
 	for (; *text; text++) {
 		unsigned char c = (unsigned char)*text;
 		bool plain = sigv4_is_unreserved(c) || strchr(keep, c);
 
-		vs_assert(len + 4 < sizeof r->target);
-		len += (size_t)snprintf(r->target + len, 4, plain ? "%c" : "%%%02X", c);
+		vs_assert(len + 4 < cap);
+		len += (size_t)snprintf(out + len, 4, plain ? "%c" : "%%%02X", c);
 	}
+}
+
+static void append(struct request *r, const char *text, const char *keep)
+{
+	append_to(r->target, sizeof r->target, text, keep);
+}
+
+/* version NULL: the current one. */
+static void name_version(struct request *r, const char *version)
+{
+	append_to(r->query, sizeof r->query, version ? "versionId=" : "", "=");
+	append_to(r->query, sizeof r->query, version ? version : "", "");
 }
 
 /* name NULL: the bucket itself. */
@@ -308,7 +322,7 @@ static bool prepare(struct request *r, const struct s3_route *route,
 					    {"x-amz-date", date},
 					    {"x-amz-security-token", credentials->token},
 					    {NULL, NULL}};
-	const struct s3_message m = {r->method,    path,         r->listing ? r->target : "",
+	const struct s3_message m = {r->method,    path,         r->listing ? r->target : r->query,
 				     headers,      PAYLOAD_HASH, date,
 				     route->region};
 	const time_t now = time(NULL) + route->clock_offset_s;
@@ -320,7 +334,7 @@ static bool prepare(struct request *r, const struct s3_route *route,
 		 route->virtual_host ? "" : route->bucket,
 		 route->virtual_host || r->listing ? "" : "/", r->listing ? "" : r->target);
 	snprintf(url, sizeof url, "%s://%s%s%s%s", route->tls ? "https" : "http", route->host, path,
-		 r->listing ? "?" : "", m.query);
+		 *m.query ? "?" : "", m.query);
 	for (const struct s3_header *h = headers; h->name; h++)
 		if (!add_header(list, h->name, h->value))
 			return false;
@@ -365,7 +379,8 @@ static bool configure(struct request *r, struct curl_slist *headers)
 	return !curl_easy_setopt(c, CURLOPT_PROTOCOLS_STR, "http,https") &&
 	       !curl_easy_setopt(c, CURLOPT_CUSTOMREQUEST, r->method) &&
 	       (!s3_ca_file(ca_file, sizeof ca_file) ||
-		!curl_easy_setopt(c, CURLOPT_CAINFO, ca_file));
+		(!curl_easy_setopt(c, CURLOPT_CAINFO, ca_file) &&
+		 !curl_easy_setopt(c, CURLOPT_CAPATH, (char *)NULL)));
 }
 
 static uint64_t larger(uint64_t a, uint64_t b)
@@ -728,14 +743,15 @@ static bool can_resume(const struct request *r, uint32_t off)
 	       r->data.len < r->data.cap && !is_other_range(r, off) && !*r->s3->stop;
 }
 
-static enum vs_err s3_get(struct objstore *o, const char *name, uint32_t off, void *buf,
-			  uint32_t len, char *why)
+enum vs_err s3_get_version(struct objstore *o, const char *name, const char *version, uint32_t off,
+			   void *buf, uint32_t len, char *why)
 {
 	struct request r;
 	enum vs_err err;
 
 	for (;;) {
 		request_init(&r, o, "GET", name);
+		name_version(&r, version);
 		snprintf(r.range, sizeof r.range, "bytes=%u-%u", off, off + len - 1);
 		r.data = writer_of(buf, len);
 		err = perform(&r, why);
@@ -747,70 +763,76 @@ static enum vs_err s3_get(struct objstore *o, const char *name, uint32_t off, vo
 		len -= (uint32_t)r.data.len;
 	}
 	/* A key that may list only its own prefix gets 403 for a missing object, not 404. */
-	if (err && !strcmp(r.reply.code, "AccessDenied") && listing_lacks(o, name, 0))
+	if (err && !version && !strcmp(r.reply.code, "AccessDenied") && listing_lacks(o, name, 0))
 		return fail(VS_ERR_NOENT, why, "the object does not exist");
 	if (!err && is_other_range(&r, off))
 		return fail(VS_ERR_TIER_DOWN, why, "the server ignores range requests");
 	if (err == VS_ERR_NOENT || (err ? r.status != 416 : r.data.len == len))
 		return err;
 	/* A short reply may be that of a proxy. */
-	if (listing_lacks(o, name, (int64_t)off + len))
+	if (!version && listing_lacks(o, name, (int64_t)off + len))
 		return fail(VS_ERR_NOENT, why, "the object is too short");
 	return fail(VS_ERR_TIER_DOWN, why, "the reply lacks the data (GET: HTTP %ld)", r.status);
 }
 
-static enum vs_err s3_remove(struct objstore *o, const char *name, char *why)
+static enum vs_err s3_get(struct objstore *o, const char *name, uint32_t off, void *buf,
+			  uint32_t len, char *why)
+{
+	return s3_get_version(o, name, NULL, off, buf, len, why);
+}
+
+enum vs_err s3_remove_version(struct objstore *o, const char *name, const char *version,
+			      long *status, char *why)
 {
 	struct request r;
 	enum vs_err err;
 
 	request_init(&r, o, "DELETE", name);
+	name_version(&r, version);
 	err = perform(&r, why);
 	free(r.text);
+	*status = r.status;
 	return err == VS_ERR_NOENT ? VS_OK : err;
 }
 
-struct page {
-	struct s3 *s3;
-	struct objstore_listing *listing;
-};
-
-static void list_key(void *arg, const struct s3_object *o)
+static enum vs_err s3_remove(struct objstore *o, const char *name, char *why)
 {
-	const struct page *p = arg;
-	struct objstore_listing *l = p->listing;
-	const size_t skip = strlen(p->s3->prefix);
-
-	if (!strncmp(o->key, p->s3->prefix, skip))
-		l->each(l->arg, o->key + skip, o->len);
+	return s3_remove_version(o, name, NULL, &(long){0}, why);
 }
 
-static enum vs_err s3_list(struct objstore *o, struct objstore_listing *listing, char *why)
+enum vs_err s3_put_version(struct objstore *o, const char *name, char out[S3_VERSION_MAX],
+			   char *why)
+{
+	struct request r;
+	const enum vs_err err = put_zeros(&r, o, name, OBJSTORE_PACKET_BYTES, RIGHT_MD5, why);
+
+	snprintf(out, S3_VERSION_MAX, "%s", strcmp(r.version, "null") ? r.version : "");
+	return err;
+}
+
+const char *s3_prefix(struct objstore *o)
+{
+	return ((struct s3 *)o)->prefix;
+}
+
+enum vs_err s3_query(struct objstore *o, const struct s3_header *parameters, char **xml,
+		     size_t *len, char *why)
 {
 	struct request r;
 	enum vs_err err;
 
 	request_init(&r, o, "GET", NULL);
-	append(&r, *listing->token ? "continuation-token=" : "", "=");
-	append(&r, listing->token, "");
-	append(&r, *listing->token ? "&list-type=2&prefix=" : "list-type=2&prefix=", "&=");
-	append(&r, r.s3->prefix, "");
-	append(&r, listing->prefix, "");
-	err = perform(&r, why);
-	if (err == VS_ERR_NOENT ||
-	    (!err &&
-	     (!r.reply.valid || !r.reply.is_listing ||
-	      (r.reply.truncated && (!*r.reply.token || !strcmp(r.reply.token, listing->token))))))
-		err = fail(VS_ERR_TIER_DOWN, why, "the server's reply is not a valid S3 listing");
-	if (!err && listing->each) {
-		s3_reply_parse(bytes_of(r.text, r.text_len), list_key,
-			       &(struct page){r.s3, listing}, &r.reply);
-		err = r.reply.valid ? VS_OK : VS_ERR_NOMEM;
+	for (const struct s3_header *p = parameters; p->name; p++) {
+		if (!p->value)
+			continue;
+		append(&r, *r.target ? "&" : "", "&");
+		append(&r, p->name, "");
+		append(&r, "=", "=");
+		append(&r, p->value, "");
 	}
-	if (!err)
-		snprintf(listing->token, sizeof listing->token, "%s",
-			 r.reply.truncated ? r.reply.token : "");
-	free(r.text);
+	err = perform(&r, why);
+	*xml = r.text;
+	*len = r.text_len;
 	return err;
 }
 

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #define PROFILE_MAX 256u
+#define FILE_MAX (16u << 20)
 
 static char credentials_file[2 * PATH_MAX], config_file[2 * PATH_MAX];
 static char home_dir[PATH_MAX], start_dir[PATH_MAX];
@@ -120,12 +121,18 @@ static const char *read_profile(bool config, const struct setting *settings, siz
 
 	if (!file)
 		return access(path, F_OK) ? NULL : "check its owner and mode";
-	while (!fault && fgets(line, sizeof line, file)) {
+	for (size_t total = 0; !fault && fgets(line, sizeof line, file);) {
 		const size_t indent = strspn(line, " \t");
-		char *name = words_trim(line), *mark = strpbrk(name, *name == '[' ? "]" : "=:");
+		char *name, *mark;
 
+		/* A line that seems to have no end is full, or has a zero byte. */
+		total += strchr(line, '\n') ? strlen(line) : sizeof line;
+		name = words_trim(line);
+		mark = strpbrk(name, *name == '[' ? "]" : "=:");
 		if (words_is_utf16(line))
 			fault = WORDS_UTF16;
+		if (total > FILE_MAX)
+			fault = "it is too large";
 		if (!mark || strchr("#;", *name) || (indent > parent_indent && *name != '['))
 			continue;
 		parent_indent = *name == '[' || mark[1] ? SIZE_MAX : indent;

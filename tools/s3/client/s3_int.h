@@ -9,6 +9,7 @@
 
 #define S3_TOKEN_MAX 8192u
 #define S3_AUTHORIZATION_MAX 1024u
+#define S3_VERSION_MAX 1025u
 #define S3_HOST_MAX (2 * OBJSTORE_URL_MAX)
 
 struct s3_credentials {
@@ -66,18 +67,45 @@ int64_t s3_chain_overdue_s(void *curl);
 struct s3_reply {
 	bool valid, is_error, is_listing, truncated;
 	char code[64], region[64], endpoint[S3_HOST_MAX];
-	char token[OBJSTORE_TOKEN_MAX];
+	char token[OBJSTORE_TOKEN_MAX]; /* in a listing of versions, the next key */
+	char next_version[S3_VERSION_MAX];
 };
 
 /* An entry of a listing. */
 struct s3_object {
 	char key[OBJSTORE_TOKEN_MAX];
-	uint64_t len;
+	char version[S3_VERSION_MAX];
+	uint64_t len, stored_s;
+	bool is_archived;
 };
 
 typedef void s3_key_fn(void *arg, const struct s3_object *o);
 
-/* Parse untrusted XML.  each, if not NULL, gets the keys of a listing. */
+/* Parse untrusted XML.  each, if not NULL, gets the entries of a listing, but no delete markers. */
 void s3_reply_parse(struct bytes xml, s3_key_fn *each, void *arg, struct s3_reply *out);
+
+/* --- requests of s3.c, for s3_list.c and s3_versions.c.  The errors of objstore.h. --- */
+
+/* Empty, or ends with a slash. */
+const char *s3_prefix(struct objstore *o);
+/* Ask the bucket.  The parameters are sorted; those without a value are left out.  Free *xml. */
+enum vs_err VS_MUST_USE s3_query(struct objstore *o, const struct s3_header *parameters, char **xml,
+				 size_t *len, char *why);
+enum vs_err VS_MUST_USE s3_get_version(struct objstore *o, const char *name, const char *version,
+				       uint32_t off, void *buf, uint32_t len, char *why);
+/* *status: that of HTTP. */
+enum vs_err VS_MUST_USE s3_remove_version(struct objstore *o, const char *name, const char *version,
+					  long *status, char *why);
+/* Upload some zeros.  out is empty if the bucket keeps no versions. */
+enum vs_err VS_MUST_USE s3_put_version(struct objstore *o, const char *name,
+				       char out[S3_VERSION_MAX], char *why);
+
+/* --- s3_list.c --- */
+
+/* The list function of the object store. */
+enum vs_err VS_MUST_USE s3_list(struct objstore *o, struct objstore_listing *listing, char *why);
+/* The same for all versions, newest first.  version, if not NULL, is set before each call. */
+enum vs_err VS_MUST_USE s3_list_versions(struct objstore *o, struct objstore_listing *listing,
+					 char version[S3_VERSION_MAX], char *why);
 
 #endif

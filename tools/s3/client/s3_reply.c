@@ -1,4 +1,4 @@
-/* The two XML documents that the client reads: Error and ListBucketResult. */
+/* The XML documents that the client reads: Error, ListBucketResult and ListVersionsResult. */
 #include "tools/s3/client/s3_int.h"
 
 #include "tools/s3/common/xml.h"
@@ -18,13 +18,23 @@ static void root(void *arg, const char *name)
 	struct parser *p = arg;
 
 	p->reply->is_error = !strcmp(name, "Error");
-	p->reply->is_listing = !strcmp(name, "ListBucketResult");
+	p->reply->is_listing =
+		!strcmp(name, "ListBucketResult") || !strcmp(name, "ListVersionsResult");
 }
 
 static void copy_if_fits(char *out, size_t cap, const char *text)
 {
 	if (strlen(text) < cap)
 		memcpy(out, text, strlen(text) + 1);
+}
+
+/* 0 if it is no time since 1970. */
+static uint64_t seconds_of(const char *text)
+{
+	struct tm tm = {0};
+	const time_t seconds = strptime(text, "%Y-%m-%dT%H:%M:%S", &tm) ? timegm(&tm) : 0;
+
+	return seconds > 0 ? (uint64_t)seconds : 0;
 }
 
 static void element(void *arg, uint32_t depth, const char *name, const char *text)
@@ -43,14 +53,24 @@ static void element(void *arg, uint32_t depth, const char *name, const char *tex
 		copy_if_fits(r->endpoint, sizeof r->endpoint, text);
 	} else if (depth == 2 && !strcmp(name, "IsTruncated")) {
 		r->truncated = !strcmp(text, "true");
-	} else if (depth == 2 && !strcmp(name, "NextContinuationToken")) {
+	} else if (depth == 2 &&
+		   (!strcmp(name, "NextContinuationToken") || !strcmp(name, "NextKeyMarker"))) {
 		copy_if_fits(r->token, sizeof r->token, text);
+	} else if (depth == 2 && !strcmp(name, "NextVersionIdMarker")) {
+		copy_if_fits(r->next_version, sizeof r->next_version, text);
+	} else if (depth == 3 && !strcmp(name, "VersionId")) {
+		copy_if_fits(p->object.version, sizeof p->object.version, text);
+	} else if (depth == 3 && !strcmp(name, "LastModified")) {
+		p->object.stored_s = seconds_of(text);
+	} else if (depth == 3 && !strcmp(name, "StorageClass")) {
+		p->object.is_archived = !strcmp(text, "GLACIER") || !strcmp(text, "DEEP_ARCHIVE");
 	} else if (depth == 3 && !strcmp(name, "Key")) {
 		copy_if_fits(p->object.key, sizeof p->object.key, text);
 	} else if (depth == 3 && !strcmp(name, "Size")) {
 		p->object.len = strtoull(text, NULL, 10);
 	} else if (depth == 2 && *p->object.key && p->each) {
-		p->each(p->arg, &p->object);
+		if (strcmp(name, "DeleteMarker") != 0)
+			p->each(p->arg, &p->object);
 		p->object = (struct s3_object){.len = 0};
 	}
 }

@@ -258,9 +258,33 @@ enum vs_err credential_replace(struct keyspace *ks, struct credential *c)
 	return err ? err : store(ks, c, &old);
 }
 
+bool credential_is_same(const struct credential *a, const struct credential *b)
+{
+	uint8_t a_buf[TREE_VALUE_MAX], b_buf[TREE_VALUE_MAX];
+	struct credential undated = *a;
+
+	undated.created_s = b->created_s;
+	return !strcmp(a->id, b->id) && !bytes_cmp(encode(&undated, a_buf), encode(b, b_buf));
+}
+
+enum vs_err credential_move(struct keyspace *ks, const struct credential *c, uint64_t volume)
+{
+	uint8_t buf[TREE_VALUE_MAX];
+	struct credential moved = *c;
+	struct key by_id;
+	struct txn t;
+
+	moved.volume = volume;
+	system_key(&by_id, BY_ID, c->id);
+	txn_init(&t);
+	t.use_reserve = true;
+	txn_if_value(&t, &by_id, encode(c, buf));
+	txn_put(&t, &by_id, encode(&moved, buf));
+	return propose(ks, &t);
+}
+
 bool credential_find_same(struct keyspace *ks, struct credential *c, bool is_generated)
 {
-	uint8_t old_buf[TREE_VALUE_MAX], new_buf[TREE_VALUE_MAX];
 	struct credential old = {.uid = 0}, wanted = *c;
 	char id[CREDENTIAL_TEXT_MAX + 1];
 	struct key_pair pair;
@@ -273,9 +297,7 @@ bool credential_find_same(struct keyspace *ks, struct credential *c, bool is_gen
 		memcpy(wanted.id, old.id, sizeof wanted.id);
 		memcpy(wanted.secret, old.secret, sizeof wanted.secret);
 	}
-	wanted.created_s = old.created_s;
-	if (strcmp(wanted.id, old.id) != 0 ||
-	    bytes_cmp(encode(&wanted, new_buf), encode(&old, old_buf)) != 0)
+	if (!credential_is_same(&wanted, &old))
 		return false;
 	*c = old;
 	return true;

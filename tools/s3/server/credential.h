@@ -70,6 +70,11 @@ enum vs_err VS_MUST_USE credential_replace(struct keyspace *ks, struct credentia
  * if both were generated.  Then c becomes that key.
  */
 bool credential_find_same(struct keyspace *ks, struct credential *c, bool is_generated);
+/* Whether they are equal but for the time. */
+bool credential_is_same(const struct credential *a, const struct credential *b);
+/* Confine the stored key c to another volume.  VS_ERR_COND: it has changed. */
+enum vs_err VS_MUST_USE credential_move(struct keyspace *ks, const struct credential *c,
+					uint64_t volume);
 /* VS_ERR_NOENT. */
 enum vs_err VS_MUST_USE credential_delete(struct keyspace *ks, const char *name);
 /* id is untrusted.  VS_ERR_NOENT. */
