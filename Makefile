@@ -334,8 +334,9 @@ fuzz: ## libFuzzer on every parser, FUZZ_SECONDS each
 .PHONY: fuzzers
 fuzzers: $(FUZZERS)
 
-bench: programs ## measure (veristore-bench $(BENCH))
-	@build/bin/veristore-bench $(BENCH)
+bench: programs ## measure (veristore-bench $(BENCH)); BENCH=backup: only the rates of backups
+	@$(if $(filter backup,$(BENCH)),,build/bin/veristore-bench $(BENCH))
+	@$(if $(filter-out backup,$(BENCH)),,bash tests/bench/backup_rates.sh)
 
 coverage: ## lines and branches the tests reach, per file; ONLY="name..." selects tests
 	$(MAKE) VARIANT=coverage tests
