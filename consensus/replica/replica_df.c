@@ -2,17 +2,19 @@
 
 #include "consensus/node/node_free_space.h"
 #include "engine/base/timeouts.h"
+#include "engine/object/object_removed.h"
 #include "engine/object/object_sharing.h"
 #include "engine/store/snapshot_catalog.h"
 
 #include <stdlib.h>
 
-#define FILES_MAX (1u << 18)   /* further removed files count when they are freed */
-#define CONTENTS_MAX 256u      /* the same for contents that are being collected */
-#define MEASUREMENTS 3u        /* until one meets no deletion */
-#define SAMPLES 4u             /* the others report what they have freed within so many seconds */
-#define QUIET_BYTES (1u << 20) /* freed in that time, which makes no difference to their reports \
-				*/
+#define FILES_MAX (1u << 18) /* further removed files count when they are freed */
+#define CONTENTS_MAX 256u    /* the same for contents that are being collected */
+#define MEASUREMENTS 3u      /* until one meets no deletion */
+#define SAMPLES 4u           /* the others report what they have freed within so many seconds */
+#define QUIET_BYTES                                                                  \
+	(1u << 20) /* freed in that time, which makes no difference to their reports \
+		    */
 #define SECOND_NS INT64_C(1000000000)
 /* A file that is held for longer is open somewhere. */
 #define HELD_NS (TIMEOUT_GRACE_MS * INT64_C(1000000) + 5 * SECOND_NS)

@@ -1,7 +1,6 @@
 #include "engine/object/object_sharing.h"
 
 #include "engine/object/object_recover.h"
-#include "engine/object/object_reserve.h"
 #include "engine/store/chunk_record.h"
 #include "engine/store/snapshot_catalog.h"
 #include "engine/store/volume_record.h"
@@ -103,13 +102,4 @@ uint64_t object_exclusive_bytes(struct store *s, uint64_t content)
 	if (!more || !sampled || object_count_allocated(ks, content, &all))
 		return bytes;
 	return (uint64_t)((double)all * (double)bytes / (double)sampled);
-}
-
-uint64_t object_claimed_bytes(struct keyspace *ks, uint64_t id, const struct object *o)
-{
-	struct reserve reserve;
-
-	if (!(o->flags & OBJECT_RESERVED) || object_reserve_get(ks, id, &reserve))
-		return o->alloc_bytes;
-	return o->alloc_bytes + reserve.held;
 }

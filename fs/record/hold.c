@@ -2,7 +2,7 @@
 
 #include "engine/object/object_owner.h"
 #include "engine/object/object_recover.h"
-#include "engine/object/object_sharing.h"
+#include "engine/object/object_removed.h"
 
 enum vs_err hold_find(struct fs *fs, struct key *k, enum key_kind kind, uint64_t id)
 {

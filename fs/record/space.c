@@ -1,8 +1,8 @@
 #include "fs/record/space.h"
 
 #include "engine/base/timeouts.h"
+#include "engine/object/object_removed.h"
 #include "engine/object/object_reserve.h"
-#include "engine/object/object_sharing.h"
 #include "fs/record/aside.h"
 #include "fs/record/quota.h"
 #include "fs/record/record_int.h"
