@@ -6,7 +6,6 @@
 #include <glob.h>
 #include <limits.h>
 #include <linux/btrfs.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/ioctl.h>
@@ -54,18 +53,17 @@ static void name_devices(int fd, char pattern[PATH_MAX])
 {
 	struct btrfs_ioctl_fs_info_args btrfs = {0};
 	struct stat st = {0};
-	int len;
+	char id[2 * BTRFS_FSID_SIZE + 1];
 
 	if (fstat(fd, &st) || major(st.st_dev) || ioctl(fd, BTRFS_IOC_FS_INFO, &btrfs)) {
 		snprintf(pattern, PATH_MAX, "/sys/dev/block/%u:%u", major(st.st_dev),
 			 minor(st.st_dev));
 		return;
 	}
-	len = sprintf(pattern, "/sys/fs/btrfs/");
-	for (int i = 0; i < BTRFS_FSID_SIZE; i++)
-		len += sprintf(pattern + len, "%s%02x", i >= 4 && i <= 10 && i % 2 == 0 ? "-" : "",
-			       btrfs.fsid[i]);
-	sprintf(pattern + len, "/devices/*");
+	for (size_t i = 0; i < BTRFS_FSID_SIZE; i++)
+		snprintf(id + 2 * i, sizeof id - 2 * i, "%02x", btrfs.fsid[i]);
+	snprintf(pattern, PATH_MAX, "/sys/fs/btrfs/%.8s-%.4s-%.4s-%.4s-%.12s/devices/*", id, id + 8,
+		 id + 12, id + 16, id + 20);
 }
 
 uint64_t disk_place(const char *directory)
