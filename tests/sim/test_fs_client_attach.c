@@ -686,7 +686,7 @@ static void an_old_client_and_its_exclusion_never_both_succeed(void **state)
 
 	/* Back to the state before the level rose. */
 	txn_init(&t);
-	txn_del(&t, &(struct key){.b = "Sclient-old", .len = 11});
+	txn_del(&t, &(struct key){.b = "Sclient-old/3", .len = 13});
 	OK(keyspace_propose(keys, &t, &result));
 	txn_reset(&t);
 	OK(session_txn_exclude_old_clients(keys, &t));
