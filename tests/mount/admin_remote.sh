@@ -53,7 +53,7 @@ vs_expect 0 '' as admin-ann volume create small --size 1M
 vs_expect 3 'quota' as admin-ann object put small/big big
 vs_expect 0 '' as admin-ann key import app AKIAEXAMPLE --user 1000 <<<'a hidden secret'
 vs_expect 0 '' as admin-ann backup schedule
-for command in restart 'reload -o ro' sync "backup schedule $T/place"; do
+for command in restart 'reload -o ro' sync "backup schedule $T/place" 'volume delete team --yes --break-locks'; do
 	# shellcheck disable=SC2086
 	vs_expect 2 'is local only' as admin-ann $command
 done

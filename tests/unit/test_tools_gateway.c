@@ -11,6 +11,7 @@
 #include "fs/record/record.h"
 #include "tools/s3/server/change.h"
 #include "tools/s3/server/inspect.h"
+#include "tools/s3/server/lifecycle.h"
 #include "tools/s3/server/listing.h"
 #include "tools/s3/server/sum.h"
 #include "tools/s3/server/versions.h"
@@ -19,6 +20,7 @@
 
 #define BIG (3 * CHUNK + 100)
 #define KEYS_MAX 200u
+#define HOUR_NS INT64_C(3600000000000)
 
 struct site {
 	struct world w;
@@ -816,6 +818,45 @@ static void the_latest_version_costs_the_same_among_many(void **state)
 	world_free(&s.w);
 }
 
+/* --- lifecycle rules --- */
+
+static void run_rules_for(struct site *s, struct lifecycle_worker *w, uint32_t hours)
+{
+	for (uint32_t n = 0; n < hours; n++) {
+		(void)lifecycle_step(w, true);
+		env_mem_advance(s->w.env, HOUR_NS);
+	}
+	(void)lifecycle_step(w, true);
+}
+
+/* The clocks of the world begin shortly after noon. */
+static void rules_follow_running_time_but_no_jump(void **state)
+{
+	static const char rules[] = "<LifecycleConfiguration><Rule><Status>Enabled</Status>"
+				    "<Expiration><Days>1</Days></Expiration></Rule>"
+				    "</LifecycleConfiguration>";
+	const struct actor_gate gate = {.timeout_ms = 0};
+	struct lifecycle_worker w = {.actor.gate = &gate};
+	struct site s;
+
+	(void)state;
+	site_new(&s, 1);
+	w.actor.fs = s.w.fs;
+	OK(buckets_set(&s.a, s.bucket, "bucket", BUCKET_LIFECYCLE, nm(rules)));
+	OK(put_if(&s, "k", 1, NULL));
+	run_rules_for(&s, &w, 35);
+	assert_int_equal(size_of(&s, "k"), 1);
+	run_rules_for(&s, &w, 1);
+	assert_int_equal(size_of(&s, "k"), -1);
+	OK(put_if(&s, "k", 1, NULL));
+	env_mem_set_skew(s.w.env, 400 * VERSIONS_DAY_S);
+	run_rules_for(&s, &w, 11);
+	assert_int_equal(size_of(&s, "k"), 1);
+	run_rules_for(&s, &w, 1);
+	assert_int_equal(size_of(&s, "k"), -1);
+	world_free(&s.w);
+}
+
 /* --- checksums --- */
 
 static struct sum sum_of(enum sum_kind kind, const char *text)
@@ -887,6 +928,7 @@ int main(void)
 		cmocka_unit_test(power_loss_leaves_a_whole_version_or_a_removable_bucket),
 		cmocka_unit_test(only_a_report_of_damage_names_a_version),
 		cmocka_unit_test(the_latest_version_costs_the_same_among_many),
+		cmocka_unit_test(rules_follow_running_time_but_no_jump),
 		cmocka_unit_test(crcs_are_right_and_combine),
 		cmocka_unit_test(text_is_escaped_at_any_position),
 	};

@@ -460,7 +460,7 @@ static enum vs_err VS_MUST_USE apply_rules(struct run *r)
 
 /* --- all buckets --- */
 
-/* Each day has a timer of the endpoint's kind, which no upload shares because it has no date. */
+/* Each day has a timer, of a kind that an outage of the tier does not stop, and no object's id. */
 static enum vs_err VS_MUST_USE read_time(struct lifecycle_worker *w)
 {
 	struct keyspace *keys = replica_keyspace(actor_replica(&w->actor));
@@ -473,7 +473,7 @@ static enum vs_err VS_MUST_USE read_time(struct lifecycle_worker *w)
 	w->settled_s = 0;
 	today = w->now_s / LIFECYCLE_DAY_S;
 	for (int64_t day = today - SETTLED_DAYS; day <= today + 1; day++)
-		if (keyspace_has_expired(keys, EXPIRY_UPLOAD, (uint64_t)day, 0,
+		if (keyspace_has_expired(keys, EXPIRY_STAGING, ~(uint64_t)day, 0,
 					 LIFECYCLE_DAY_S * SECOND_NS / 2))
 			w->settled_s = (day + 1) * LIFECYCLE_DAY_S - 1;
 	return VS_OK;
