@@ -220,7 +220,7 @@ test-systemd: programs ## the Debian package in a guest with systemd; as root
 
 test-s3: programs ## the tier against a real S3 server, and S3 clients against the endpoint; as root
 	@sh tests/deps.sh s3
-	@for t in single cluster keys restore clients sync_edits; do VS_BIN=$(CURDIR)/$(B) timeout 1800 bash tests/s3/$$t.sh || \
+	@for t in single cluster keys restore versions clients sync_edits; do VS_BIN=$(CURDIR)/$(B) timeout 1800 bash tests/s3/$$t.sh || \
 		[ "$$?$$CI" = 77 ] || exit 1; done
 bench-s3: programs ## compare the tier with rclone and s3fs; as root
 	@sh tests/deps.sh s3

@@ -1,9 +1,9 @@
 #!/bin/bash
 # Scheduled backups in a bucket that keeps versions outlast the overwriting and deletion of every
-# object with the members' key, whose policy is that of docs/backup-versions.md.  S3_SERVER is minio
-# or seaweedfs, from PATH.  MinIO also needs mc.
+# object with the members' key, whose policy is that of docs/backup-versions.md.  S3_SERVER is veristore
+# (the default), or minio or seaweedfs from PATH.  MinIO also needs mc.
 # shellcheck disable=SC2317 # functions are called by vs_wait and vs_expect
-: "${S3_SERVER:=minio}"
+: "${S3_SERVER:=veristore}"
 # shellcheck source=tests/s3/lib.sh
 . "$(dirname "$0")/lib.sh"
 need curl jq openssl "${S3_SERVER/seaweedfs/weed}"
@@ -43,6 +43,17 @@ start_seaweedfs()
 		-s3 -s3.port=8000 -s3.config=users.json >server.out 2>&1 &
 }
 
+start_veristore()
+{
+	DATA=$S3_DIR MNT=$T/server-mnt
+	mkdir "$MNT"
+	vs_mount s3=127.0.0.1:8000
+	vs_admin key import owner "${OWNER%:*}" --user 0 <<<"${OWNER#*:}" &&
+		vs_admin key import member "${MEMBER%:*}" --user 1234:1234 <<<"${MEMBER#*:}" &&
+		mkdir -m 777 "$MNT/mybackups" || return
+	DATA=$T/data MNT=$T/mnt
+}
+
 current_objects()
 {
 	request "$MEMBER" "$S3_URL/mybackups?list-type=2" | grep -o '<Key>[^<]*' | cut -c6-
@@ -60,13 +71,14 @@ mkdir "$S3_DIR" .aws
 unset AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY
 sed -n '/<!-- policy -->/,/^[^ <]/s/^    //p' "$SRC/docs/backup-versions.md" >policy.json
 "start_$S3_SERVER" >out 2>&1 || fail "no S3 server: $(cat out server.out)"
-vs_wait 120 request "$OWNER" -X PUT "$S3_URL/mybackups" 2>out || fail "no bucket: $(cat out server.out)"
+vs_wait 120 request "$OWNER" -X PUT "$S3_URL/plain" 2>out || fail "no bucket: $(cat out server.out)"
+[ $S3_SERVER = veristore ] || vs_expect 0 '' request "$OWNER" -X PUT "$S3_URL/mybackups"
 openssl rand -hex 32 >key
 vs_mount
 head -c 9M /dev/urandom >"$MNT/large"
 
 use_key "$OWNER"
-vs_expect 0 'the bucket keeps no versions' vs_admin backup schedule -o "tier-endpoint=$S3_URL" s3://mybackups/a --now
+vs_expect 0 'the bucket keeps no versions' vs_admin backup schedule -o "tier-endpoint=$S3_URL" s3://plain/a --now
 vs_expect 0 '' request "$OWNER" -X PUT "$S3_URL/mybackups?versioning=" -H 'Content-Type: application/xml' \
 	-d '<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>'
 vs_expect 0 'this key can delete versions' vs_admin backup schedule -o "tier-endpoint=$S3_URL" s3://mybackups/b --now
