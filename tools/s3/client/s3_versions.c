@@ -90,7 +90,8 @@ enum vs_err s3_versions_read_first(struct objstore **bucket)
 	return VS_OK;
 }
 
-const char *s3_versions_protection(struct objstore *bucket, const char *name)
+/* NULL: a request has failed. */
+static const char *try_to_destroy(struct objstore *bucket, const char *name)
 {
 	char version[S3_VERSION_MAX], why[OBJSTORE_WHY_MAX];
 	long status = 0;
@@ -102,4 +103,13 @@ const char *s3_versions_protection(struct objstore *bucket, const char *name)
 	if (!s3_remove_version(bucket, name, version, &status, why))
 		return "not protected: this key can delete versions";
 	return status == HTTP_FORBIDDEN ? "protected: this key cannot delete versions" : NULL;
+}
+
+const char *s3_versions_protection(struct objstore *bucket, const char *name)
+{
+	const char *answer = NULL;
+
+	for (uint32_t n = 0; !answer && n < OBJSTORE_FAILING_AFTER; n++)
+		answer = try_to_destroy(bucket, name);
+	return answer ? answer : "unknown: the server has failed the test";
 }

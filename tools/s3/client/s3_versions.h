@@ -17,8 +17,8 @@
  */
 enum vs_err VS_MUST_USE s3_versions_read_first(struct objstore **bucket);
 /*
- * Whether these credentials can destroy an object, as a static text; NULL if that is unknown.  It
- * writes the name, which the caller deletes.
+ * Whether these credentials can destroy an object, as a static text.  It writes the name, which the
+ * caller deletes.
  */
 const char *s3_versions_protection(struct objstore *bucket, const char *name);
 
