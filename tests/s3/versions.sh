@@ -34,11 +34,11 @@ start_minio()
 
 start_seaweedfs()
 {
-	jq -n --arg owner "$OWNER" --arg member "$MEMBER" --rawfile policy policy.json '
+	jq -n --arg owner "$OWNER" --arg member "$MEMBER" '
 		def key: split(":") | [{accessKey: .[0], secretKey: .[1]}];
 		{identities: [{name: "owner", actions: ["Admin"], credentials: ($owner | key)},
-			{name: "member", policyNames: ["members"], credentials: ($member | key)}],
-		 policies: [{name: "members", content: $policy}]}' >users.json
+			{name: "member", actions: ["Read:mybackups", "Write:mybackups", "List:mybackups"],
+			 credentials: ($member | key)}]}' >users.json
 	weed server -ip=127.0.0.1 -dir="$S3_DIR" -volume.max=64 -master.volumeSizeLimitMB=64 \
 		-s3 -s3.port=8000 -s3.config=users.json >server.out 2>&1 &
 }
@@ -83,6 +83,10 @@ vs_expect 0 '' request "$OWNER" -X PUT "$S3_URL/mybackups?versioning=" -H 'Conte
 	-d '<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>'
 vs_expect 0 'this key can delete versions' vs_admin backup schedule -o "tier-endpoint=$S3_URL" s3://mybackups/b --now
 vs_expect 0 '' vs_admin backup schedule --off
+if [ $S3_SERVER = seaweedfs ]; then
+	vs_expect 0 '' request "$OWNER" -X PUT "$S3_URL/mybackups?policy=" -H 'Content-Type: application/json' \
+		-d "$(jq '.Statement |= [last | .Principal = "*"]' policy.json)"
+fi
 use_key "$MEMBER"
 vs_expect 0 'this key cannot delete versions' vs_admin backup schedule "${PLACE[@]}" --key key \
 	--hourly 0 --daily 0 --weekly 0 --every 366d --keep 1 --now
