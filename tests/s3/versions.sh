@@ -16,6 +16,11 @@ request() # KEY:SECRET CURL_ARGUMENTS...
 	curl -sSf --aws-sigv4 aws:amz:us-east-1:s3 -u "$1" -H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' "${@:2}"
 }
 
+manual_block() # NAME
+{
+	sed -n "/<!-- $1 -->/,/^[^ <]/s/^    //p" "$SRC/docs/backup-versions.md"
+}
+
 use_key() # KEY:SECRET
 {
 	printf '%s\n' '[default]' "aws_access_key_id = ${1%:*}" "aws_secret_access_key = ${1#*:}" >.aws/credentials
@@ -54,6 +59,12 @@ start_veristore()
 	DATA=$T/data MNT=$T/mnt
 }
 
+has_bucket() # NAME; a server that is starting may fail to create it, or fail after it has
+{
+	request "$OWNER" -X PUT "$S3_URL/$1"
+	request "$OWNER" "$S3_URL/$1?list-type=2"
+}
+
 current_objects()
 {
 	request "$MEMBER" "$S3_URL/mybackups?list-type=2" | grep -o '<Key>[^<]*' | cut -c6-
@@ -69,10 +80,11 @@ expect_backup() # ID DIRECTORY
 cd "$T" || exit 1
 mkdir "$S3_DIR" .aws
 unset AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY
-sed -n '/<!-- policy -->/,/^[^ <]/s/^    //p' "$SRC/docs/backup-versions.md" >policy.json
+manual_block policy >policy.json
 "start_$S3_SERVER" >out 2>&1 || fail "no S3 server: $(cat out server.out)"
-vs_wait 120 request "$OWNER" -X PUT "$S3_URL/plain" 2>out || fail "no bucket: $(cat out server.out)"
-[ $S3_SERVER = veristore ] || vs_expect 0 '' request "$OWNER" -X PUT "$S3_URL/mybackups"
+for bucket in plain mybackups; do
+	vs_wait 120 has_bucket $bucket >out 2>&1 || fail "no bucket: $(cat out server.out)"
+done
 openssl rand -hex 32 >key
 vs_mount
 head -c 9M /dev/urandom >"$MNT/large"
@@ -85,11 +97,16 @@ vs_expect 0 'this key can delete versions' vs_admin backup schedule -o "tier-end
 vs_expect 0 '' vs_admin backup schedule --off
 if [ $S3_SERVER = seaweedfs ]; then
 	vs_expect 0 '' request "$OWNER" -X PUT "$S3_URL/mybackups?policy=" -H 'Content-Type: application/json' \
-		-d "$(jq '.Statement |= [last | .Principal = "*"]' policy.json)"
+		-d "$(manual_block seaweedfs)"
 fi
 use_key "$MEMBER"
 vs_expect 0 'this key cannot delete versions' vs_admin backup schedule "${PLACE[@]}" --key key \
 	--hourly 0 --daily 0 --weekly 0 --every 366d --keep 1 --now
+
+vs_expect 22 403 request "$MEMBER" -X DELETE "$S3_URL/mybackups?policy="
+vs_expect 22 403 request "$MEMBER" -X PUT "$S3_URL/mybackups?versioning=" -H 'Content-Type: application/xml' \
+	-d '<VersioningConfiguration><Status>Suspended</Status></VersioningConfiguration>'
+vs_expect 22 403 request "$MEMBER" -X DELETE "$S3_URL/mybackups?lifecycle="
 
 step "backups, of which some expire"
 cp -a "$MNT" oldest
