@@ -53,14 +53,14 @@ vs_expect 0 'of bob' cl_admin 2 revoke admin bob
 vs_expect 2 revoked as admin-bob status
 vs_expect 3 'add --new-key' as admin-ann cert --admin bob
 vs_expect 4 '' cl_admin 2 volume delete nothing --yes
-cl_admin 1 history --json >history || fail "no history"
+cl_admin 1 history --json >commands || fail "no history"
 jq -e '.commands | any(.command | startswith("volume_create")) and all(.command | startswith("object_put") | not) and
 	any((.caller | startswith("admin bob")) and (.command | contains("ci")) and .failure == "") and
-	any(.node == 2 and (.caller | contains("of user")) and (.command | startswith("revoke admin")))' history >/dev/null ||
-	fail "$(cat history)"
+	any(.node == 2 and (.caller | contains("of user")) and (.command | startswith("revoke admin")))' commands >/dev/null ||
+	fail "$(cat commands)"
 vs_expect 4 '' cl_admin 2 revoke admin bo
-cl_admin 1 history --count 1 >history
-[ "$(wc -l <history)" = 2 ] && grep -q "admin='bo' failed: no admin" history || fail "$(cat history)"
+cl_admin 1 history --count 1 >commands
+[ "$(wc -l <commands)" = 2 ] && grep -q "admin='bo' failed: no admin" commands || fail "$(cat commands)"
 
 # A new CA keeps each limit, and each revocation.
 vs_expect 3 'use --from' veristore-admin cert --dir careless --client runner
