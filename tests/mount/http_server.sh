@@ -133,7 +133,7 @@ jq -e 'any(.[]; .node == 2 and any(.client[]; .name == "laptop"))' "$T/body" >/d
 	! grep secret "$T/body" || fail "wrong activity: $(cat "$T/body")"
 client_stop secret
 
-CL_NO_MOUNT=1 cl_join 4 "standby,tls-ca=$T/ca.crt,tls-cert=$T/node-4.crt,tls-key=$T/node-4.key"
+CL_COUNT=3 CL_NO_MOUNT=1 cl_join 4 "standby,tls-ca=$T/ca.crt,tls-cert=$T/node-4.crt,tls-key=$T/node-4.key"
 vs_wait 60 has_caught_up || fail "the standby does not catch up"
 cl_kill 3
 echo secret >"$T/m1/secret" || fail "cannot write with two nodes"
