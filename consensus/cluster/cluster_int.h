@@ -5,18 +5,12 @@
 #define VS_CONSENSUS_CLUSTER_INT_H
 
 #include "consensus/cluster/cluster.h"
+#include "consensus/cluster/cluster_refusal.h"
 #include "consensus/cluster/identity.h"
 #include "consensus/net/frame.h"
 #include "engine/base/thread.h"
 
 #include <stdatomic.h>
-
-#define CLUSTER_JOIN_ANEW "start this node with an empty directory, a new id and join="
-#define CLUSTER_FOREIGN                                                      \
-	"this node id belonged to another data directory, which is lost or " \
-	"emptied; " CLUSTER_JOIN_ANEW
-#define CLUSTER_FENCED \
-	"this node is fenced: its cluster was replaced with force-new-cluster; " CLUSTER_JOIN_ANEW
 
 _Static_assert(FRAME_INCARNATIONS == IDENTITY_INCARNATIONS, "a hello carries them all");
 

@@ -18,6 +18,7 @@
 
 static int to_parent = -1; /* -1: in the foreground */
 static atomic_bool told;
+static bool fails_at_exit;
 
 static _Noreturn void end_parent(const char *sentence)
 {
@@ -106,7 +107,9 @@ static void tell(char kind, const char *sentence)
 		text += n;
 		len -= (size_t)n;
 	}
-	close(to_parent);
+	/* The parent reads a failure to its end. */
+	if (kind == 'R' || !fails_at_exit)
+		close(to_parent);
 }
 
 /* False: there is no parent, or it has been told. */
@@ -151,4 +154,9 @@ void background_failed(const char *sentence)
 		return;
 	}
 	tell('E', sentence);
+}
+
+void background_fail_at_exit(void)
+{
+	fails_at_exit = true;
 }

@@ -37,5 +37,8 @@ void background_leave(int messages_fd);
  * happens when background_ready was first.
  */
 void background_failed(const char *sentence);
+/* After a failure, the parent is to wait until this process has cleaned up.  Call before any
+ * thread. */
+void background_fail_at_exit(void);
 
 #endif

@@ -1,5 +1,6 @@
 #include "tools/daemon/clustering.h"
 
+#include "consensus/cluster/cluster_refusal.h"
 #include "consensus/replica/replica_host.h"
 #include "engine/base/assert.h"
 #include "engine/base/lack.h"
@@ -142,4 +143,14 @@ bool clustering_heal(const struct config *c, struct env *env, enum vs_err damage
 const char *clustering_why(void)
 {
 	return refusal;
+}
+
+bool clustering_is_foreign(void)
+{
+	bool is_foreign;
+
+	mutex_lock(&lock);
+	is_foreign = bytes_starts(bytes_text(refusal), bytes_text(CLUSTER_FOREIGN));
+	mutex_unlock(&lock);
+	return is_foreign;
 }

@@ -19,6 +19,8 @@ enum vs_err VS_MUST_USE clustering_join(struct replica *r, const char *data_dir)
 
 /* Why the node could not start, as far as it said so; "" when it did not. */
 const char *clustering_why(void);
+/* Whether that says that its id belongs to another data directory. */
+bool clustering_is_foreign(void);
 
 /*
  * cluster_heal for a store that failed with `damage`; with `wait`, without a time limit.

@@ -33,6 +33,7 @@
 #include "tools/supervise/supervised.h"
 
 #include <fcntl.h>
+#include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -71,7 +72,8 @@ struct daemon {
 	struct activity *activity; /* it outlasts the replacement of the store */
 	struct worker restart_check, disk_probe, pid_retry, activity_update;
 	bool has_pid_file;
-	bool is_store_unused; /* this start has created it, and has not served anybody yet */
+	atomic_bool is_store_unused; /* this start has created it; see has_unused_store */
+	atomic_bool is_refused;      /* by its cluster, while that store was unused */
 	struct shutdown_guard guard;
 };
 
@@ -378,6 +380,16 @@ static void stop_admin(struct daemon *d)
 
 /* --- ends ----------------------------------------------------------------------------------- */
 
+/* A member without an identity, or with one that is refused for good, is known to nobody. */
+static bool has_unused_store(struct daemon *d)
+{
+	if (!d->is_store_unused || !d->store)
+		return false;
+	if (!unused_store_has_identity(d->data_dir))
+		return !d->config->cluster.node || !d->replica;
+	return clustering_is_foreign() && !store_last_index(d->store);
+}
+
 /* Nothing may be acknowledged any more, so not even an orderly exit. */
 static void device_failed(void *arg, enum vs_err err)
 {
@@ -407,7 +419,11 @@ static void device_failed(void *arg, enum vs_err err)
 			 *clustering_why() ? clustering_why() : vs_err_text(err));
 	logfile(LOG_ID_DEVICE_FAILED, "%s: %s", d->data_dir, text);
 	background_failed(text);
-	_exit(DAEMON_DEVICE_FAILED);
+	if (err != VS_ERR_CONFIG || !has_unused_store(d))
+		_exit(DAEMON_DEVICE_FAILED);
+	/* It has nothing to acknowledge, and its store can go only when its threads have ended. */
+	d->is_refused = true;
+	kill(getpid(), SIGTERM);
 }
 
 /* --- the replica --------------------------------------------------------------------------- */
@@ -616,7 +632,9 @@ static bool set_up(struct daemon *d)
 		return process_cannot_start("%s", why);
 	if (!process_find_place(&d->process) || !open_store(d, &report))
 		return false;
-	d->is_store_unused = report.created;
+	d->is_store_unused = report.created && !unused_store_has_identity(d->data_dir);
+	if (d->is_store_unused)
+		background_fail_at_exit();
 	if (!process_open_log(&d->process))
 		return false;
 	log_report(d, &report);
@@ -661,7 +679,8 @@ static bool set_up(struct daemon *d)
 	if (endpoint_start(&d->s3, d->config, d->fs, d->activity, why) &&
 	    !survives_endpoint(d, why))
 		return false;
-	d->is_store_unused = false;
+	/* A member may hear only later that the others refuse it, but then it has got no entry. */
+	d->is_store_unused = d->is_store_unused && d->config->cluster.node;
 	err = start_admin(d);
 	if (err)
 		return store_unusable(d, "", err);
@@ -674,6 +693,7 @@ static bool set_up(struct daemon *d)
 /* The opposite of set_up, from wherever it came; the first error. */
 static enum vs_err take_down(struct daemon *d)
 {
+	const bool removes_store = d->is_refused || has_unused_store(d);
 	enum vs_err err = VS_OK, e;
 
 	process_stop(&d->process);
@@ -697,7 +717,7 @@ static enum vs_err take_down(struct daemon *d)
 		e = store_close(d->store);
 		err = err ? err : e;
 	}
-	if (d->is_store_unused)
+	if (removes_store)
 		unused_store_remove(d->disk, d->data_dir);
 	activity_free(d->activity);
 	env_overlay_close(d->overlay);
@@ -711,6 +731,7 @@ enum daemon_exit daemon_run(const struct config *config)
 {
 	static struct daemon d; /* large, and a failing device may ask for it at any time */
 	enum daemon_exit status;
+	enum vs_err err;
 
 	vs_assert(!d.config);
 	d.pause_fd = -1;
@@ -724,5 +745,6 @@ enum daemon_exit daemon_run(const struct config *config)
 	d.config = &d.process.config;
 	d.data_dir = d.process.place.source;
 	status = set_up(&d) ? process_serve(&d.process) : DAEMON_CANNOT_START;
-	return process_finish(&d.process, status, take_down(&d));
+	err = take_down(&d);
+	return process_finish(&d.process, d.is_refused ? DAEMON_DEVICE_FAILED : status, err);
 }

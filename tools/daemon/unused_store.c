@@ -28,7 +28,14 @@ static enum vs_err remove_segment(void *dir, const char *name)
 /* After a failure or a crash, the mark makes the next start begin anew. */
 static void remove_files(struct env *disk, int dir)
 {
-	static const char *const files[] = {"super", "tree", "segments.0", "segments.1"};
+	static const char *const files[] = {"super",
+					    "tree",
+					    "segments.0",
+					    "segments.1",
+					    IDENTITY_FILE,
+					    "veristore.stamp0",
+					    "veristore.stamp1",
+					    "veristore.seen"};
 	const int mark = openat(dir, MARK, O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
 
 	if (mark < 0 || close(mark) || fsync(dir))
@@ -41,6 +48,14 @@ static void remove_files(struct env *disk, int dir)
 		(void)remove_name(dir, LOCK, 0);
 }
 
+bool unused_store_has_identity(const char *data_dir)
+{
+	char path[PATH_MAX + sizeof IDENTITY_FILE];
+
+	snprintf(path, sizeof path, "%s/" IDENTITY_FILE, data_dir);
+	return !access(path, F_OK) || errno != ENOENT;
+}
+
 void unused_store_remove(struct env *disk, const char *data_dir)
 {
 	const int dir = open(data_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -48,8 +63,7 @@ void unused_store_remove(struct env *disk, const char *data_dir)
 	if (dir < 0)
 		return;
 	if (!disk->ops->lock(disk, LOCK)) {
-		if (faccessat(dir, IDENTITY_FILE, F_OK, 0) && errno == ENOENT)
-			remove_files(disk, dir);
+		remove_files(disk, dir);
 		disk->ops->unlock(disk);
 	}
 	close(dir);

@@ -9,10 +9,9 @@
 
 #include "engine/base/env.h"
 
-/*
- * The store is closed, was created by this start, and has served nobody.  disk is the env of
- * data_dir.  A member's store stays once it has an identity, because it may have voted.
- */
+/* A member that has an identity may have voted, or be known to the others by it. */
+bool unused_store_has_identity(const char *data_dir);
+/* This start has created the store, which has served nobody and is closed.  disk is its env. */
 void unused_store_remove(struct env *disk, const char *data_dir);
 
 #endif
