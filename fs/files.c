@@ -9,6 +9,7 @@
 #include "fs/fs.h"
 #include "fs/ops/whole.h"
 #include "fs/record/date.h"
+#include "fs/record/quota.h"
 #include "fs/record/space.h"
 
 static struct vfs_call call_of(const struct files_user *user)
@@ -230,6 +231,11 @@ enum vs_err files_read(struct fs *fs, struct vfs_handle *h, uint64_t off, void *
 enum vs_err files_await_space(struct fs *fs, size_t len)
 {
 	return space_check(fs, len);
+}
+
+enum vs_err files_check_quota(struct fs *fs, uint64_t dir, uint64_t old, uint64_t len)
+{
+	return quota_check_replacement(fs, dir, old, len);
 }
 
 enum vs_err files_write(struct fs *fs, const struct files_user *user, struct vfs_handle *h,

@@ -189,6 +189,8 @@ enum vs_err VS_MUST_USE files_read(struct fs *fs, struct vfs_handle *h, uint64_t
 				   size_t len, size_t *got);
 /* Wait until there is space for len more bytes, which the tier may have to make.  VS_ERR_NOSPC. */
 enum vs_err VS_MUST_USE files_await_space(struct fs *fs, size_t len);
+/* Whether the volume of dir has room for a file of len bytes in place of file `old`, or 0. */
+enum vs_err VS_MUST_USE files_check_quota(struct fs *fs, uint64_t dir, uint64_t old, uint64_t len);
 /* The next three change a temporary file. */
 enum vs_err VS_MUST_USE files_write(struct fs *fs, const struct files_user *user,
 				    struct vfs_handle *h, uint64_t off, struct bytes data);

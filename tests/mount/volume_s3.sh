@@ -23,7 +23,9 @@ vs_expect 0 'kept the existing key' vs_admin key create me --user 0 --volume vol
 vs_expect 0 '"volume": "vol"' eval 'vs_admin key list --json | jq .'
 s3 403 vol -X DELETE
 s3 200 vol/dir/one -T "$T/object"
-s3 507 vol/two -T "$T/object"
+s3 507 vol/two -T "$T/object" -w 'status %{http_code} after %{size_upload} bytes' --expect100-timeout 60
+grep -q 'after 0 bytes' "$T/out" || fail "the refusal comes late: $(cat "$T/out")"
+s3 200 vol/dir/one -T "$T/object" # a replacement needs no room for both
 s3 204 vol/dir/one -X DELETE
 s3 200 'vol/parts?uploads=' -X POST
 id=$(sed -n 's/.*<UploadId>\([0-9a-f]*\).*/\1/p' "$T/out")

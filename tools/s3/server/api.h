@@ -120,6 +120,8 @@ api_fn api_list_objects, api_list_objects_v2, api_list_versions, api_list_upload
 api_fn api_get_object, api_get_attributes;
 api_fn api_open_object; /* as c->source */
 /* api_put.c */
+/* Refuse a put of len bytes before its body, if the volume could not take it. */
+enum fault api_check_room(struct api_call *c, uint64_t len);
 api_fn api_begin_put, api_put_object, api_copy_object;
 void api_put_version_headers(struct api_call *c, const struct version *v);
 api_fn api_begin_part, api_put_part, api_copy_part;

@@ -51,6 +51,18 @@ enum fault api_begin_put(struct api_call *c)
 	return fault ? fault : check_put(c);
 }
 
+enum fault api_check_room(struct api_call *c, uint64_t len)
+{
+	const struct objects *o = &c->objects;
+	struct version old = {.attr.id = 0};
+
+	/* Only a put onto the version "null" frees anything in a versioned bucket. */
+	if (o->versioning.state != VERSIONING_ENABLED &&
+	    o->ops->find(o, bytes_text(c->request.key), objects_are_files(o) ? NULL : "null", &old))
+		old.attr.id = 0;
+	return api_fault(c, files_check_quota(c->actor.fs, o->dir.id, old.attr.id, len));
+}
+
 static enum fault take_acl(struct api_call *c, struct change *change)
 {
 	return api_apply_acl(c, request_header(&c->request, API_ACL_HEADER), change);

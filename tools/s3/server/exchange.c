@@ -428,7 +428,11 @@ static enum fault expect_body(struct exchange *x)
 		rules.too_long = FAULT_FORM_TOO_LARGE;
 	}
 	fault = payload_init(&x->payload, &x->call.request, &x->auth, &rules);
-	return fault;
+	if (fault || !is_content || request_param(&x->call.request, "uploadId") ||
+	    x->payload.expected_len == UINT64_MAX ||
+	    x->payload.expected_len <= replica_chunk_bytes(actor_replica(&x->call.actor)))
+		return fault;
+	return api_check_room(&x->call, x->payload.expected_len);
 }
 
 static uint64_t range_bytes(const struct exchange *x)
