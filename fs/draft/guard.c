@@ -176,6 +176,9 @@ void guard_give_up(struct fs *fs, struct inode *i, enum vs_err err)
 {
 	const struct draft *d = inode_draft(i);
 
+	for (struct vfs_handle *h = i->handles; h; h = h->next)
+		if (!h->loss)
+			h->shortage = err == VS_ERR_DQUOT || err == VS_ERR_NOSPC ? (uint8_t)err : 0;
 	/* The sweep removes what is stored of it. */
 	if (guard_is_new_version(i) || creator_has_expired(fs, i)) {
 		for (struct vfs_handle *h = i->handles; h; h = h->next)

@@ -1,10 +1,14 @@
 #include "fs/record/unreported.h"
 
+#include "fs/record/loss.h"
 #include "fs/record/record_int.h"
 
 /* Added to an id in the ring. */
 #define UPDATES (UINT64_C(1) << 63)
 #define REPORT_ONLY (UINT64_C(1) << 62) /* it blocks no handle */
+#define NO_QUOTA (UINT64_C(1) << 61)    /* this and the next: the cause, if it was lack of space */
+#define NO_SPACE (UINT64_C(1) << 60)
+#define CAUSE (NO_QUOTA | NO_SPACE)
 
 /* A handle that locks is stopped by the loss of its lock, and one that maps by its faults. */
 static bool is_unguarded(const struct vfs_handle *h)
@@ -27,38 +31,45 @@ static _Atomic uint64_t *find(struct fs *fs, uint64_t entry)
 	struct ledger_losses *r = losses(fs);
 
 	for (uint32_t n = 0; n < r->count && n < LEDGER_LOSSES; n++)
-		if (r->file[n] == entry)
+		if ((r->file[n] & ~CAUSE) == entry)
 			return &r->file[n];
 	return NULL;
 }
 
-static bool take(struct fs *fs, uint64_t entry)
+/* The error to report; VS_OK if there is no such entry. */
+static enum vs_err take(struct fs *fs, uint64_t entry)
 {
 	_Atomic uint64_t *place = find(fs, entry);
+	uint64_t found = place ? *place : 0;
 
-	return place && atomic_compare_exchange_strong(place, &entry, 0);
+	if ((found & ~CAUSE) != entry || !atomic_compare_exchange_strong(place, &found, 0))
+		return VS_OK;
+	return found & NO_QUOTA ? VS_ERR_DQUOT : found & NO_SPACE ? VS_ERR_NOSPC : VS_ERR_LOST;
 }
 
-static void remember(struct fs *fs, uint64_t id, uint64_t kind)
+static void remember(struct fs *fs, uint64_t id, uint64_t kind, enum vs_err cause)
 {
 	const uint64_t entry = id | kind;
 	struct ledger_losses *r = losses(fs);
 
-	vs_assert(!(id & (UPDATES | REPORT_ONLY)));
+	vs_assert(!(id & (UPDATES | REPORT_ONLY | CAUSE)));
 	if (!find(fs, entry))
-		r->file[r->count++ % LEDGER_LOSSES] = entry;
+		r->file[r->count++ % LEDGER_LOSSES] = entry |
+						      (cause == VS_ERR_DQUOT ? NO_QUOTA : 0) |
+						      (cause == VS_ERR_NOSPC ? NO_SPACE : 0);
 }
 
 static void add(struct fs *fs, struct vfs_handle *h)
 {
 	h->lost_writes = true;
-	remember(fs, h->inode->id, updates_in_place(h) ? UPDATES : 0);
+	remember(fs, h->inode->id, updates_in_place(h) ? UPDATES : 0,
+		 handle_explain(h, VS_ERR_LOST));
 }
 
 /* The kernel fails an msync without a request, so this must not block a program that was told. */
-void unreported_add_stores(struct fs *fs, const struct inode *i)
+void unreported_add_stores(struct fs *fs, const struct inode *i, enum vs_err cause)
 {
-	remember(fs, i->id, REPORT_ONLY);
+	remember(fs, i->id, REPORT_ONLY, cause);
 }
 
 void unreported_add(struct fs *fs, struct inode *i)
@@ -69,16 +80,17 @@ void unreported_add(struct fs *fs, struct inode *i)
 		if (is_unguarded(h))
 			add(fs, h);
 		else
-			unreported_add_stores(fs, i);
+			unreported_add_stores(fs, i, handle_explain(h, VS_ERR_LOST));
 	}
 }
 
-static bool take_file(struct fs *fs, uint64_t id)
+static enum vs_err take_file(struct fs *fs, uint64_t id)
 {
-	const bool updates = take(fs, id | UPDATES);
-	const bool report = take(fs, id | REPORT_ONLY);
+	const enum vs_err updates = take(fs, id | UPDATES);
+	const enum vs_err report = take(fs, id | REPORT_ONLY);
+	const enum vs_err writes = take(fs, id);
 
-	return take(fs, id) || updates || report;
+	return writes ? writes : updates ? updates : report;
 }
 
 /* A database would repeat only that write, so the loss of updates stays. */
@@ -99,13 +111,24 @@ void unreported_note_close(struct fs *fs, struct vfs_handle *h, bool told)
 		(void)take(fs, h->inode->id | REPORT_ONLY);
 }
 
-bool unreported_take(struct fs *fs, struct inode *i)
+enum vs_err unreported_take(struct fs *fs, struct inode *i)
 {
 	if (!losses(fs)->count)
-		return false;
+		return VS_OK;
 	for (struct vfs_handle *h = i->handles; h; h = h->next)
 		h->lost_writes = false;
 	return take_file(fs, i->id);
+}
+
+enum vs_err unreported_check_whole(struct fs *fs, struct inode *i)
+{
+	enum vs_err err = VS_ERR_LOST;
+
+	if (!handles_are_incomplete(i))
+		return unreported_take(fs, i);
+	for (const struct vfs_handle *h = i->handles; h; h = h->next)
+		err = handle_explain(h, err);
+	return err;
 }
 
 bool unreported_has_updates(struct fs *fs, uint64_t id)

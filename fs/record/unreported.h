@@ -15,9 +15,11 @@
 /* The unsaved writes of i are gone, and its handles have entered their loss states. */
 void unreported_add(struct fs *fs, struct inode *i);
 /* The write-back of a mapping of i has failed.  munmap reports nothing. */
-void unreported_add_stores(struct fs *fs, const struct inode *i);
-/* True: the caller has to report the loss. */
-bool unreported_take(struct fs *fs, struct inode *i);
+void unreported_add_stores(struct fs *fs, const struct inode *i, enum vs_err cause);
+/* The error that the caller has to report: VS_ERR_LOST, or a lack of space that has caused it. */
+enum vs_err unreported_take(struct fs *fs, struct inode *i);
+/* The same before the file gets a name, which an incomplete version never may. */
+enum vs_err VS_MUST_USE unreported_check_whole(struct fs *fs, struct inode *i);
 /* A write through h has failed. */
 void unreported_note_write(struct fs *fs, struct vfs_handle *h);
 /* A close of h, which may have lost data, has failed.  told: a program is known to see that. */

@@ -1,5 +1,6 @@
 """volume_full.py DIR OTHER: what must work in the empty volume DIR of 8 MiB, which OTHER shows too."""
 import errno
+import mmap
 import os
 import sys
 
@@ -53,6 +54,8 @@ for name in "text", "cut", "old":
 wal = os.open("wal", os.O_WRONLY | os.O_CREAT)
 os.posix_fallocate(wal, 0, 1 << 20)
 os.fsync(wal)
+write("sparse", os.O_CREAT, b"x")
+os.truncate("sparse", 1 << 20)
 fill()
 
 # What adds no block needs no room.
@@ -75,6 +78,12 @@ fd = os.open("text", os.O_WRONLY | os.O_TRUNC)
 assert is_refused(os.write, fd, bytes(300000))
 assert is_refused(os.write, fd, b"x") and is_refused(os.fsync, fd) and is_refused(os.close, fd)
 assert read(THERE + "/text") == new_text
+fd = os.open("sparse", os.O_RDWR)
+with mmap.mmap(fd, 0) as mapping:
+    mapping[500000] = 1
+    assert is_refused(mapping.flush)
+is_refused(os.close, fd)
+is_refused(write, "sparse", 0, b"y")  # it may report that loss once more, but not as EIO
 
 # A removal frees its blocks at once, for all mounts.
 os.unlink("old")
