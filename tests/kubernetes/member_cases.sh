@@ -113,7 +113,7 @@ grows_and_shrinks()
 lose_volumes() # POD...
 {
 	k delete persistentvolumeclaim "${@/#/data-}" --wait=false
-	k delete pod "$@" --timeout "${WAIT_S}s"
+	k delete pod "$@" --grace-period 1 --timeout "${WAIT_S}s"
 }
 
 # The steps of docs/kubernetes.md.

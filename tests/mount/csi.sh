@@ -9,4 +9,4 @@ vs_expect 1 'no answer' veristore-csi probe --socket "$T/none"
 vs_expect 1 "$T/none" veristore-csi mounter --state "$T/state" --identity "$T/none"
 
 csi_cluster 1
-csi_run protocol slow_calls volumes publishing snapshots restarts hung_container two_drivers one_node claims
+csi_run protocol slow_calls volumes publishing snapshots restarts hung_container two_drivers one_node claims snapshot_limit

@@ -241,6 +241,30 @@ def snapshots():
         controller('DeleteVolume', id=name)
 
 
+def snapshot_limit():
+    """The snapshotter takes RESOURCE_EXHAUSTED for a call that still runs."""
+    controller.create('limited')
+    admin('volume', 'resize', 'limited', '--snapshot-size', '1M')
+    target = use('limited', 'limited')
+    with open(f'{target}/file', 'wb') as f:
+        f.write(os.urandom(3 * MIB))
+    controller('CreateSnapshot', source_volume_id='limited', name='first')
+    os.remove(f'{target}/file')
+    release('limited', target)
+    number = iter(range(1000))
+
+    def is_refused():
+        try:
+            controller('CreateSnapshot', source_volume_id='limited', name=f'next-{next(number)}')
+        except grpc.RpcError as error:
+            assert error.code().name == 'FAILED_PRECONDITION' and 'snapshot' in error.details(), error
+            return True
+        time.sleep(0.5)
+
+    wait_for('the removed file counts', is_refused)
+    assert controller('CreateSnapshot', source_volume_id='limited', name='first')['snapshot']['ready_to_use']
+
+
 class Writer(threading.Thread):
     """A pod that appends numbered lines under a lock, and syncs each."""
 
