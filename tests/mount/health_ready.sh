@@ -60,7 +60,13 @@ await 200 8003 /ready
 await 200 8001 /spare
 
 ! head -c 100M /dev/urandom >>m1/filler 2>/dev/null || fail "the store does not fill"
-await 503 8001 /health
+# The refused write may have left room for a smaller one.
+is_full()
+{
+	head -c 64K /dev/urandom >>m1/filler 2>/dev/null
+	answers 503 8001 /health
+}
+vs_wait 120 is_full || fail "the store is not full: $(cl_admin 1 health; df m1)"
 for n in 1 2 3; do
 	await 200 800$n /ready
 	await 200 800$n /spare
