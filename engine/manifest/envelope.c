@@ -11,7 +11,7 @@
 #define CRC_LEN 4u
 #define VERSION 1u
 #define FLAG_ENCRYPTED 1u
-#define LEVEL 3
+#define LEVEL 1 /* level 3 is ten times slower on the records of small, incompressible files */
 
 static const uint8_t magic[MAGIC_LEN] = {'V', 'S', 'M', 'E', 'T', 'A'};
 

@@ -12,7 +12,7 @@
 #include <zstd.h>
 #include <zstd_errors.h>
 
-#define LEVEL 3
+#define LEVEL 1 /* level 3 is ten times slower on the records of small, incompressible files */
 #define HEAD_BYTES 256u /* enough for the HEAD frame */
 
 static const uint8_t whole_mark[8] = {0x5b, 0x2a, 0x4d, 0x18}; /* RFC 8878, section 3.1.2 */
