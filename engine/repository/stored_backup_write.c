@@ -7,8 +7,8 @@
 
 #include <stdlib.h>
 
-#define READ_EVERY 128u /* of the shared parts; else a damaged one would spoil all later backups \
-			 */
+/* Of the shared parts; else a damaged one would spoil all later backups. */
+#define READ_EVERY 128u
 #define TOUCHED_MAX 32u /* of them, since a listing does not show every refusal */
 
 _Static_assert(RANGE_DATA_BYTES <= TRANSFER_PART_FULL, "the frames of a range fit one part");

@@ -134,7 +134,8 @@ static void finish(void)
 	OK(vfs_restore_sweep(w.fs, NULL));
 	assert_false(is_unfinished());
 	key_kind(&staging, KEY_STAGING);
-	assert_int_equal(keyspace_first(store_keyspace(w.store), &staging, &staging, &(struct key_pair){0}),
+	assert_int_equal(keyspace_first(store_keyspace(w.store), &staging, &staging,
+					&(struct key_pair){0}),
 			 VS_ERR_END);
 	OK(object_check(w.store, &(struct object_check_config){.say = inconsistent},
 			&(struct object_check_result){0}));

@@ -113,7 +113,8 @@ def versions():
     assert not s3.keys(b)
     assert listed(s3, b) == [("DeleteMarker", "k", marker, True), ("Version", "k", second, False),
                              ("Version", "k", first, False)]
-    at(s3, "PUT", b + "/k", first, xml("Tagging", xml("TagSet", xml("Tag", xml("Key", "a"), xml("Value", "b")))).encode(),
+    at(s3, "PUT", b + "/k", first,
+       xml("Tagging", xml("TagSet", xml("Tag", xml("Key", "a"), xml("Value", "b")))).encode(),
        "tagging").expect(200)
     assert [at(s3, "GET", b + "/k", v, sub="tagging").all("Key") for v in (first, second)] == [["a"], []]
     assert at(s3, "HEAD", b + "/k", first).headers["ETag"] == etag_of(b"1")
@@ -184,7 +185,8 @@ def conditions():
     put(s3, k, b"3", headers={"if-none-match": "*"})
     put(s3, "/alone/sized", b"1")
     for path, version in (k, first), ("/alone/sized", "null"):
-        for wrong in {"x-amz-if-match-size": "2"}, {"x-amz-if-match-last-modified-time": "Thu, 01 Jan 2015 00:00:00 GMT"}:
+        for wrong in ({"x-amz-if-match-size": "2"},
+                      {"x-amz-if-match-last-modified-time": "Thu, 01 Jan 2015 00:00:00 GMT"}):
             at(s3, "DELETE", path, version, headers=wrong).expect(412)
         date = at(s3, "HEAD", path, version).expect(200).headers["Last-Modified"]
         at(s3, "DELETE", path, version,
@@ -350,7 +352,8 @@ def volumes():
     first = put(root, b + "/k", bytes(3 << 20))
     root("PUT", b + "/k", bytes(3 << 20)).expect(507)
     at(root, "DELETE", b + "/k", first).expect(204)
-    until("the space is free", lambda: root("PUT", b + "/k", bytes(3 << 20), headers=locked("COMPLIANCE")).status == 200)
+    until("the space is free",
+          lambda: root("PUT", b + "/k", bytes(3 << 20), headers=locked("COMPLIANCE")).status == 200)
     refused("versioned", "volume", "create", "clone", "--size", "1G", "--from", "tenant")
     status, said = command("snapshot", "restore", "then", "/", "--yes")
     assert not status, said
@@ -384,7 +387,8 @@ def apply_rules():
         s3("PUT", bucket, xml("LifecycleConfiguration", *rules).encode(), query={"lifecycle": ""}).expect(200)
 
     put_rules("/aging", rule("old/", noncurrent() + xml("Expiration", xml("ExpiredObjectDeleteMarker", "true"))),
-              rule("two/", noncurrent(xml("NewerNoncurrentVersions", 2))), rule("all/", xml("Expiration", xml("Days", 9))))
+              rule("two/", noncurrent(xml("NewerNoncurrentVersions", 2))),
+              rule("all/", xml("Expiration", xml("Days", 9))))
     put_rules("/alone", rule("", noncurrent()))
     last = f"/last-{time.time_ns()}"
     s3("PUT", last).expect(200)

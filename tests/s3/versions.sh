@@ -95,7 +95,7 @@ vs_expect 0 '' request "$OWNER" -X PUT "$S3_URL/mybackups?versioning=" -H 'Conte
 	-d '<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>'
 vs_expect 0 'this key can delete versions' vs_admin backup schedule -o "tier-endpoint=$S3_URL" s3://mybackups/b --now
 vs_expect 0 '' vs_admin backup schedule --off
-if [ $S3_SERVER = seaweedfs ]; then
+if [ "$S3_SERVER" = seaweedfs ]; then
 	vs_expect 0 '' request "$OWNER" -X PUT "$S3_URL/mybackups?policy=" -H 'Content-Type: application/json' \
 		-d "$(manual_block seaweedfs)"
 fi

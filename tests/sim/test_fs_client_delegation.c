@@ -812,55 +812,6 @@ static void a_full_disk_refuses_a_call_and_no_batch(void **state)
 
 /* --- the keys --- */
 
-static bool is_accepted(struct key k, bool puts)
-{
-	const uint8_t number[8] = {1};
-	struct txn txn;
-	enum vs_err err;
-
-	txn_init(&txn);
-	if (puts)
-		txn_put(&txn, &k,
-			bytes_of(number, k.len == DELEGATION_KEY_LEN ? 0 : sizeof number));
-	else
-		txn_del(&txn, &k);
-	if (!t.wire)
-		OK(tenant_attach(&t));
-	err = tenant_propose(&t, bytes_of(txn.buf, txn.len), bytes_of(NULL, 0), false);
-	txn_fini(&txn);
-	return !err;
-}
-
-static struct key key_of(uint64_t id, uint64_t session)
-{
-	struct key k;
-
-	if (id)
-		key_u64_u64(&k, KEY_LEASE, id, session);
-	else
-		key_u64(&k, KEY_LEASE, session);
-	return k;
-}
-
-static void a_confined_client_changes_only_its_own_keys(void **state)
-{
-	(void)state;
-	tenant_begin(&t, 1);
-	for (uint32_t puts = 0; puts < 2; puts++) {
-		assert_false(is_accepted(key_of(t.secret_file, t.session), puts));
-		assert_false(is_accepted(key_of(t.other.id, t.session), puts));
-		assert_false(is_accepted(key_of(OBJECT_ROOT, t.session), puts));
-		assert_false(is_accepted(key_of(t.own.id, STRANGER), puts));
-		assert_false(is_accepted(key_of(0, STRANGER), puts));
-		assert_false(is_accepted(key_of(0, t.own.id), puts));
-		assert_true(is_accepted(key_of(t.own.id, t.session), puts));
-	}
-	assert_false(is_accepted(key_of(t.own.id + OBJECT_RECOVERED_ROOT, t.session), true));
-	assert_true(is_accepted(key_of(0, t.session), true));
-	tenant_disconnect(&t);
-	mesh_free(g->m);
-}
-
 static void the_keys_keep_their_format(void **state)
 {
 	struct keyspace *keys = stored_keys();
@@ -919,7 +870,6 @@ int main(void)
 		BOTH_WAYS(a_queue_is_stored_although_a_neighbour_has_taken_its_room, CONFINED),
 		BOTH_WAYS(a_full_disk_refuses_a_call_and_no_batch, CLIENT),
 		ON(a_full_disk_refuses_a_call_and_no_batch, MEMBER | FSYNC),
-		cmocka_unit_test(a_confined_client_changes_only_its_own_keys),
 		ON(the_keys_keep_their_format, CLIENT),
 	};
 

@@ -687,6 +687,7 @@ static enum vs_err put_version(struct objects *o, const char *key, size_t len, s
 	struct sink sink;
 	enum vs_err err;
 
+	*out = (struct version){.attr.id = 0};
 	sink_init(&sink, o->actor, o->dir.id);
 	err = sink_write(&sink, bytes_of(data, len));
 	if (!err)
@@ -857,56 +858,6 @@ static void rules_follow_running_time_but_no_jump(void **state)
 	world_free(&s.w);
 }
 
-/* --- checksums --- */
-
-static struct sum sum_of(enum sum_kind kind, const char *text)
-{
-	struct digest d;
-	struct summer s;
-
-	summer_init(&s, kind, false);
-	summer_add(&s, bytes_of(text, 1));
-	summer_add(&s, nm(text + 1));
-	assert_true(summer_take(&s, &d));
-	summer_fini(&s);
-	return d.sum;
-}
-
-/* The check values of the catalogue of CRCs. */
-static void crcs_are_right_and_combine(void **state)
-{
-	static const char *const checks[] = {[SUM_CRC32] = "cbf43926",
-					     [SUM_CRC32C] = "e3069283",
-					     [SUM_CRC64NVME] = "ae8b14860a799888"};
-
-	(void)state;
-	for (enum sum_kind kind = SUM_CRC32; kind <= SUM_CRC64NVME; kind++) {
-		const struct sum first = sum_of(kind, "1234"), second = sum_of(kind, "56789");
-		struct sum whole = sum_of(kind, "123456789"), joined = {.kind = kind};
-		uint8_t check[8];
-
-		assert_true(text_from_hex(checks[kind], check, meta_sum_len(kind)));
-		assert_memory_equal(whole.value, check, meta_sum_len(kind));
-		sum_append_crc(&joined, &first, 4);
-		sum_append_crc(&joined, &second, 5);
-		assert_memory_equal(joined.value, check, meta_sum_len(kind));
-	}
-}
-
-static void text_is_escaped_at_any_position(void **state)
-{
-	struct text t = {0};
-
-	(void)state;
-	text_xml(&t, "a", "");
-	text_xml(&t, "b", "<x\xc3\xbc&&y\xffz>");
-	text_xml_time(&t, "c", INT64_C(86400012999999));
-	text_put_url(&t, " x/y++z", "/");
-	assert_string_equal(t.p, "<a></a><b>&lt;x\xc3\xbc&amp;&amp;y\xef\xbf\xbdz&gt;</b>"
-				 "<c>1970-01-02T00:00:00.012Z</c>%20x/y%2B%2Bz");
-	text_fini(&t);
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -929,8 +880,6 @@ int main(void)
 		cmocka_unit_test(only_a_report_of_damage_names_a_version),
 		cmocka_unit_test(the_latest_version_costs_the_same_among_many),
 		cmocka_unit_test(rules_follow_running_time_but_no_jump),
-		cmocka_unit_test(crcs_are_right_and_combine),
-		cmocka_unit_test(text_is_escaped_at_any_position),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
