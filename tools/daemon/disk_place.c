@@ -55,7 +55,7 @@ static void name_devices(int fd, char pattern[PATH_MAX])
 	struct stat st = {0};
 	char id[2 * BTRFS_FSID_SIZE + 1];
 
-	if (fstat(fd, &st) || major(st.st_dev) || ioctl(fd, BTRFS_IOC_FS_INFO, &btrfs)) {
+	if (fd < 0 || fstat(fd, &st) || major(st.st_dev) || ioctl(fd, BTRFS_IOC_FS_INFO, &btrfs)) {
 		snprintf(pattern, PATH_MAX, "/sys/dev/block/%u:%u", major(st.st_dev),
 			 minor(st.st_dev));
 		return;
