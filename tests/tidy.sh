@@ -26,7 +26,7 @@ FOLDERS='engine/base engine/crypt engine/log engine/tree engine/store
 	tools/supervise tools/health tools/control tools/csi/grpc tools/daemon,tools/admin,tools/csi,tools/manual
 	tests'
 # All that the file system may include from below.  These headers include only each other.
-FS_API='^(consensus/(replica/(replica|outcome)|wire/replica_mount)|engine/base/[a-z_]*|engine/tree/tree_limits|engine/store/(chunk_status|keyspace|txn|keys|volume_record)|'
+FS_API='^(consensus/(replica/(replica|outcome)|wire/replica_mount)|engine/base/[a-z_]*|engine/tree/tree_limits|engine/store/(chunk_status|keyspace|txn|keys|versioning_record|volume_record)|'
 FS_API=$FS_API'engine/object/object(_absence|_acl|_api|_compact|_date|_delegation|_lifetime|_lock|_owner|_recover|_removed|_reserve|_session|_versions)?|engine/object/stored_digest|engine/snapshot/(snapshot_file|staging))[.]h$'
 # All that the gateway may use of the file system and the tier: one header, and the file that implements it.
 GATEWAY_HEADER=fs/api/files.h

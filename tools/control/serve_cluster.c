@@ -436,6 +436,11 @@ static enum vs_err check_majority(struct replica *r, uint32_t id, const char *ac
 	}
 	if (!changes || !missing || able > voters / 2)
 		return VS_OK;
+	if (missing->health.faults & NODE_FAULT_STARVED) {
+		snprintf(why, ADMIN_WHY_MAX, "%s node %u would leave no majority while node %u %s",
+			 action, id, missing->id, serve_peer_obstacle(missing));
+		return VS_ERR_NO_QUORUM;
+	}
 	snprintf(why, ADMIN_WHY_MAX,
 		 "%s node %u would leave no majority, because node %u %s or remove that node first",
 		 action, id, missing->id,
