@@ -38,6 +38,20 @@ vs_expect 0 '' vs_admin restore --path copy "$T/backup"
 diff -r "$T/m1/close" "$T/m1/copy" || fail "the restored volume differs"
 [ "$(volume_field copy size_bytes) $(volume_field copy max_snapshot_bytes)" = '8388608 16777216' ] || fail "other limits"
 
+# Above its limit, a file can still be emptied and written again, but nothing can grow.
+vs_expect 0 '' vs_admin volume create over --size 8M
+head -c 6M /dev/zero >"$T/m1/over/large"
+seq 9000 >"$T/m1/over/settings"
+vs_expect 0 '' vs_admin snapshot create large --volume over
+rm "$T/m1/over/large"
+vs_expect 0 '' vs_admin volume resize over --size 4M
+vs_expect 0 '' vs_admin snapshot restore over@large / --yes
+seq 9000 | tac >"$T/text"
+cat <"$T/text" >"$T/m1/over/settings" && cmp "$T/text" "$T/m1/over/settings" || fail "a shell cannot rewrite a file"
+vs_expect 0 '' dd if="$T/text" of="$T/m1/over/settings" bs=1k
+vs_expect 1 'Disk quota exceeded' dd if="$T/text" of="$T/m1/over/settings" oflag=append conv=notrunc
+vs_expect 0 '' vs_admin volume resize over --size 8M
+
 vs_expect 1 'invalid size' vs_admin volume create team --size 4M --snapshot-size 1X
 vs_expect 0 '' vs_admin volume create team --size 4M
 for night in 1 2 3; do
