@@ -2,6 +2,7 @@
 #include "tests/sim/fs_sim_int.h"
 
 #include "engine/base/assert.h"
+#include "engine/object/object_recover.h"
 #include "tests/lib/alloc_sure.h"
 
 #include <stdlib.h>
@@ -423,6 +424,39 @@ static void expect(struct fs_sim *s, const char *what, uint64_t have, uint64_t w
 			  what);
 }
 
+struct first_entry {
+	struct vfs_dirent d;
+	char name[KEY_NAME_MAX];
+};
+
+static bool take_first(void *arg, const struct vfs_dirent *d)
+{
+	struct first_entry *f = arg;
+
+	f->d = *d;
+	f->d.name.p = memcpy(f->name, d->name.p, d->name.len);
+	return false;
+}
+
+/* The only copy of an interrupted file does not expire. */
+static enum vs_err delete_recovered(struct fs_sim *s, uint64_t dir)
+{
+	for (;;) {
+		struct first_entry f = {.d.id = 0};
+		enum vs_err err = vfs_readdir(s->fs, dir, 2, NULL, false, take_first, &f);
+		const bool is_dir = f.d.type == S_IFDIR >> 12;
+
+		if (!err && is_dir)
+			err = delete_recovered(s, f.d.id);
+		if (!err && f.d.id)
+			err = (is_dir ? vfs_rmdir : vfs_unlink)(s->fs, &(struct vfs_call){0}, dir,
+								f.d.name);
+		if (err || !f.d.id)
+			return err;
+		vfs_forget(s->fs, f.d.id);
+	}
+}
+
 void sim_delete_all(struct fs_sim *s)
 {
 	struct store_gc_result r;
@@ -457,6 +491,9 @@ void sim_delete_all(struct fs_sim *s)
 	}
 	fs_step(s->fs); /* entries of /.recovered age from when they are seen */
 	env_mem_advance(s->env, (SIM_RECOVERED_S + 1) * UINT64_C(1000000000));
+	fs_step(s->fs);
+	if (delete_recovered(s, OBJECT_RECOVERED_ROOT))
+		sim_wrong(s, "/.recovered cannot be emptied, and no fault");
 	fs_step(s->fs);
 	if (store_gc(s->store, NULL, &r))
 		sim_wrong(s, "gc fails, and no fault");

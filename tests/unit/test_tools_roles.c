@@ -13,7 +13,7 @@
 #define ROLE(text) TLS_ROLE_OID "=critical,ASN1:UTF8String:" text
 
 /* A new command fails the test until it is local here, or has a role in the table. */
-static const char local_only[] = " remount replace restart standby_stop sync ";
+static const char local_only[] = " remount replace restart standby_stop sync volume_inherit ";
 static const char for_provisioners[] =
 	" capacity volume_create volume_resize volume_delete volume_list volume_snapshot_create "
 	"volume_snapshot_delete volume_snapshot_list volume_snapshot_schedule ";
