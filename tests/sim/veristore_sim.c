@@ -93,7 +93,7 @@ static const char usage[] =
 	"                 fail full read rot gone admin break memory options restore ruin\n"
 	"                 scatter suspend crawl mtu liveness\n"
 	"  --with LIST    what else a group may do, likewise (all):\n"
-	"                 snapshots backups offline damage tier objects clients\n"
+	"                 snapshots backups offline damage tier objects clients volumes\n"
 	"  --only LIST    only these operations, as a failing run prints them\n"
 	"  --trace        print every operation\n"
 	"  --keep         do not make a failing run shorter\n";
