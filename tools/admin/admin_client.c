@@ -290,8 +290,8 @@ static enum admin_exit lost(struct admin_client *c, enum vs_err err, unsigned ve
 	}
 	switch (err) {
 	case VS_ERR_INTR:
-		admin_say("interrupted; the operation is cancelled, but what it has done is not "
-			  "undone");
+		admin_say("interrupted; what the operation has done is not undone, and a restore "
+			  "that has begun to replace files finishes");
 		return ADMIN_INTERRUPTED;
 	case VS_ERR_TIMEOUT:
 		if (!admin_peer(c->fd, &uid, &pid))
