@@ -35,6 +35,7 @@ struct retry {
 
 static bool is_to_repeat(struct repository *r, enum vs_err *err, struct retry *retry)
 {
+	const uint32_t first_ms = r->first_patience_ms ? r->first_patience_ms : FIRST_CONTACT_MS;
 	struct timespec now;
 	uint64_t now_ms;
 
@@ -48,7 +49,7 @@ static bool is_to_repeat(struct repository *r, enum vs_err *err, struct retry *r
 	if (!retry->pauses)
 		retry->since_ms = now_ms;
 	if (now_ms - retry->since_ms >= r->patience_ms ||
-	    (!r->has_answered && now_ms - retry->since_ms >= FIRST_CONTACT_MS))
+	    (!r->has_answered && now_ms - retry->since_ms >= first_ms))
 		return false;
 	retry->pauses = retry->pauses < PAUSES_MAX / 2 ? 2 * retry->pauses + 1 : PAUSES_MAX;
 	for (uint32_t n = 0; n < retry->pauses && !(*err = repository_step(r, 0, 0)); n++)

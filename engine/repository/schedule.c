@@ -188,6 +188,13 @@ void backup_schedule_clear(struct backup_schedule *s)
 	*s = off;
 }
 
+void backup_schedule_note_damage(struct backup_schedule *s, const char *why)
+{
+	snprintf(s->error, sizeof s->error, "it cannot be restored any more: %.200s", why);
+	s->good_s = 0;
+	s->is_doubted = s->is_requested = true;
+}
+
 void backup_schedule_bar(struct backup_schedule *s, uint32_t node, const char *why)
 {
 	s->checks.barred_node = *why ? node : 0;

@@ -79,6 +79,8 @@ enum vs_err VS_MUST_USE backup_schedule_change(struct keyspace *ks, backup_sched
  */
 void backup_schedule_clear(struct backup_schedule *s);
 void backup_schedule_bar(struct backup_schedule *s, uint32_t node, const char *why);
+/* The last backup cannot be restored: it no longer counts as good, and another is asked for. */
+void backup_schedule_note_damage(struct backup_schedule *s, const char *why);
 
 /* The shortest period that has a count; 0 if none has. */
 uint32_t backup_schedule_interval_s(const struct backup_schedule *s);

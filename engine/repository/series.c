@@ -30,6 +30,11 @@ static enum vs_err decode(struct bytes key, struct backup_id *out)
 	return VS_OK;
 }
 
+bool series_parse_record(struct bytes key, struct backup_id *out)
+{
+	return bytes_starts(key, bytes_text(PREFIX)) && !decode(key, out);
+}
+
 static enum vs_err walk_records(struct keyspace *ks, keyspace_walk_fn each, void *arg)
 {
 	struct key prefix;

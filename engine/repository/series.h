@@ -24,6 +24,8 @@
  */
 enum vs_err VS_MUST_USE series_record(struct keyspace *ks, const struct backup_id *id,
 				      const struct inventory *listed);
+/* Whether a key is such a record, and of which backup. */
+bool series_parse_record(struct bytes key, struct backup_id *out);
 /* Of the listed series whose backups are all recorded, the one that was used last; or 0. */
 enum vs_err VS_MUST_USE series_find_own(struct keyspace *ks, const struct inventory *listed,
 					uint64_t *series);

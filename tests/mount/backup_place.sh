@@ -135,6 +135,19 @@ vs_expect 0 '' schedule --delete "$first" --now
 ! ids | grep -qx "$first" || fail "the backup is still there"
 vs_expect 0 'can be restored' cl_admin 1 backup --verify
 
+# --- damage that a command finds is not passed on to the next backup
+head -c 3M /dev/urandom >m1/large
+vs_expect 0 '' schedule --now
+last=$(ids | tail -n1)
+printf XXXXXXXX | dd of="$(find vault -type f -size +500k | head -n1)" bs=1 seek=100000 conv=notrunc status=none
+vs_expect 3 'the daemon now makes a backup' cl_admin 1 backup --verify --from "$last"
+vs_wait 60 has_backup_after "$last" || fail "no backup follows: $(schedule)"
+vs_expect 0 '' schedule --now
+vs_expect 0 'can be restored' cl_admin 1 backup --verify
+rm m1/large
+(umask 077 && openssl rand -hex 32 >wrong.key)
+vs_expect 3 'not in the key file' veristore-admin backup --verify --key wrong.key vault
+
 # --- a bare mount point gets no new series, unless the schedule was turned off
 mv vault disk
 mkdir vault
@@ -145,6 +158,19 @@ vs_expect 3 '"backup-failing"' cl_admin 1 health --json
 vs_expect 0 '' schedule --off
 vs_expect 0 'last good  2' schedule vault --now
 
+# --- the withdrawals of the new series apply to the old one, and a copy of an earlier state is only named
+vs_expect 0 '' cl_admin 1 key delete later
+vs_expect 0 '' schedule --now
+last=$(veristore-admin restore --list --json disk | jq -r .id | tail -n1)
+cp -r disk/scheduled vault
+vs_expect 0 ' 1 S3 keys, 0 certificates' veristore-admin restore --key files.key --from "$last" vault second
+vs_mount
+sleep 1 # its backup is to be the later one
+vs_expect 0 '' vs_admin backup schedule disk --key files.key --now
+vs_expect 0 '' vs_admin backup schedule --off
+vs_unmount
+vs_expect 0 'went on from an earlier state' veristore-admin restore --key files.key --from "$last" disk third
+
 # --- health names a member that could not make the next backup
 vs_mount "s3=$CL_IP:9001"
 mkdir "$MNT/backups"
@@ -152,6 +178,18 @@ mkdir .aws other
 vs_expect 0 '' vs_admin key import place place --user "$UID" <<<secret-of-place
 printf '%s\n' '[default]' 'aws_access_key_id = place' 'aws_secret_access_key = secret-of-place' >.aws/credentials
 vs_expect 0 'the bucket keeps no versions' schedule s3://backups/files -o "tier-endpoint=http://$CL_IP:9001" --now
+
+# a backup and a restore wait for a server that is down when they begin
+vs_unmount
+schedule --now >waiting-backup 2>&1 &
+backup=$!
+veristore-admin restore --list s3://backups/files -o "tier-endpoint=http://$CL_IP:9001" >waiting-restore 2>&1 &
+restore=$!
+sleep 7 # longer than the patience with a new place
+vs_mount "s3=$CL_IP:9001"
+wait "$backup" || fail "the backup has not waited: $(cat waiting-backup)"
+wait "$restore" || fail "the restore has not waited: $(cat waiting-restore)"
+
 HOME=$T/other cl_join 2 tls-ca=ca.crt,tls-cert=node-2.crt,tls-key=node-2.key
 vs_wait 60 reports 1 'node 2 cannot use the place of the backups: no credentials' || fail "$(cl_admin 1 health)"
 cp -r .aws other

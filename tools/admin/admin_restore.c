@@ -25,6 +25,7 @@
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <time.h>
 
 #define USAGE                                                                                      \
 	"restore [-o OPTIONS] FILE... DATA_DIR\n"                                                  \
@@ -337,6 +338,27 @@ static enum admin_exit report(const struct restore *r)
 		       : ADMIN_OK;
 }
 
+/* tier_restore_open cannot be interrupted, and so gives up on a silent server after some seconds.
+ */
+static enum vs_err open_bucket(struct restore *r)
+{
+	struct timespec began, now;
+	enum vs_err err;
+
+	clock_gettime(CLOCK_MONOTONIC, &began);
+	for (bool is_first = true;; is_first = false) {
+		err = tier_restore_open(&r->tier, r->why, &r->bucket);
+		clock_gettime(CLOCK_MONOTONIC, &now);
+		if (err != VS_ERR_TIER_DOWN || atomic_load(r->client->stop) ||
+		    now.tv_sec - began.tv_sec >= r->tier.timeout_ms / 1000)
+			return err;
+		if (is_first)
+			admin_say("waiting up to %" PRIu32 " s for %s: %s",
+				  r->tier.timeout_ms / 1000, r->tier.address.endpoint, r->why);
+		*r->why = 0;
+	}
+}
+
 /* --- from files, or from a scheduled backup --- */
 
 static enum admin_exit from_source(struct restore *r, struct backup_source *source)
@@ -349,7 +371,7 @@ static enum admin_exit from_source(struct restore *r, struct backup_source *sour
 	r->source = source;
 	/* A wrong address or credential shows before anything is created. */
 	if (*r->tier.address.url)
-		err = tier_restore_open(&r->tier, r->why, &r->bucket);
+		err = open_bucket(r);
 	if (!err)
 		err = make_store(r);
 	return err ? failed(r, err) : report(r);
@@ -464,7 +486,7 @@ static enum admin_exit from_bucket(struct restore *r, struct backup_source *sour
 	if (is_own_tier && source->deleted) {
 		r->tier.address.url[0] = 0;
 	} else if (!rc && is_own_tier) {
-		const enum vs_err err = tier_restore_open(&r->tier, r->why, &r->bucket);
+		const enum vs_err err = open_bucket(r);
 
 		if (err)
 			return failed(r, err);

@@ -55,6 +55,7 @@ enum admin_exit backup_source_ask_daemon(struct backup_source *s, struct admin_c
 	snprintf(a->region, sizeof a->region, "%.63s", admin_text(&f, "region", &text));
 	a->virtual_host = admin_number(&f, "virtual_host") != 0;
 	snprintf(s->series, sizeof s->series, "%.16s", admin_text(&f, "series", &text));
+	s->daemon = c;
 	if (c->keys || !admin_number(&f, "encrypted"))
 		return ADMIN_OK;
 	if (!*admin_text(&f, "key_file", &key_file))
@@ -110,6 +111,7 @@ static enum admin_exit open_place(struct backup_source *s)
 				    .patience_ms = timeout_ms < UINT32_MAX / PATIENCE_TIMEOUTS
 							   ? PATIENCE_TIMEOUTS * timeout_ms
 							   : UINT32_MAX,
+				    .first_patience_ms = timeout_ms,
 				    .threads = REPOSITORY_THREADS_MAX};
 	if (!err)
 		err = backup_place_open(&address, timeout_ms, &never, &s->repository.objects);
@@ -166,7 +168,10 @@ static enum admin_exit open_stored(struct backup_source *s, const struct listed_
 
 	backup_id_text(&b->id, id);
 	if (err == VS_ERR_NO_KEY) {
-		admin_say("backup %s " ZREADER_NEEDS_KEY, id);
+		admin_say("backup %s %s", id,
+			  s->keys ? "is encrypted with a key that is not in the key file; name "
+				    "another file with --key"
+				  : ZREADER_NEEDS_KEY);
 		return ADMIN_FAILED;
 	}
 	if (err)
@@ -175,8 +180,11 @@ static enum admin_exit open_stored(struct backup_source *s, const struct listed_
 	if (s->keys && !s->stored.manifest.key_id) {
 		admin_say(
 			"backup %s is not encrypted, so the key cannot vouch for it; if you trust "
-			"%s, read it without a key",
-			id, s->place);
+			"%s, read it without a key%s",
+			id, s->place,
+			s->daemon ? ": name that place in the command, so that the schedule's key "
+				    "is not used"
+				  : "");
 		return ADMIN_FAILED;
 	}
 	words_line(stderr, "reading backup %s of %s", id, human_time(b->id.time_s, time));
@@ -239,6 +247,24 @@ const char *backup_source_input(const struct backup_source *s, size_t i)
 	return s->chain ? backup_chain_name(s->chain, i) : i ? NULL : s->place;
 }
 
+/* Otherwise the next backup would share the damaged object. */
+static void report_damage(const struct backup_source *s, const char *cause)
+{
+	struct admin_request r;
+	struct admin_frame f;
+
+	admin_request_init(&r, "backup_schedule", true);
+	admin_put_number(&r.w, "changes", 1);
+	admin_put_number(&r.w, "damaged_series", s->stored.id.tier);
+	admin_put_number(&r.w, "damaged_number", s->stored.id.number);
+	admin_put_bytes(&r.w, "damage", bytes_text(cause));
+	if (s->daemon && !admin_call(s->daemon, &r, &f) && admin_number(&f, "running"))
+		admin_say("the daemon now makes a backup that does not depend on damaged objects");
+	else
+		admin_say("if a schedule still writes there, delete any object named above and run "
+			  "'backup schedule --now', so that later backups do not depend on it");
+}
+
 enum admin_exit backup_source_finish(struct backup_source *s, enum vs_err err)
 {
 	const char *cause = *s->repository.why ? s->repository.why : vs_err_text(err);
@@ -255,6 +281,8 @@ enum admin_exit backup_source_finish(struct backup_source *s, enum vs_err err)
 		admin_say("cannot read %s: %s", s->place, cause);
 	else
 		admin_say("cannot read the backup: %s", cause);
+	if (s->place && err == VS_ERR_BAD_SNAPSHOT && *s->repository.why && !s->deleted)
+		report_damage(s, cause);
 	return err == VS_ERR_NOENT ? ADMIN_NOT_FOUND : ADMIN_FAILED;
 }
 

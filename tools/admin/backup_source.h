@@ -33,6 +33,7 @@ struct backup_source {
 	const char *place;                 /* NULL: it is a chain of files */
 	struct objstore_address scheduled; /* the daemon's place, if no backup was named */
 	char series[BACKUP_ID_TEXT_MAX];   /* and its series there */
+	struct admin_client *daemon;       /* that has named them, and is told of damage; or NULL */
 	struct keyring *own_keys;
 	struct backup_chain *chain;
 	struct repository repository;

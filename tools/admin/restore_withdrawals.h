@@ -11,8 +11,8 @@
 
 /*
  * Apply to a store that was restored from source what the newest backup of its series has
- * withdrawn. A later backup that is damaged, or needs another key, is named, and the one before it
- * is used.
+ * withdrawn, and the newest of each other series whose store has had the restored state.  A later
+ * backup that is damaged, or needs another key, is named, and the one before it is used.
  */
 enum vs_err VS_MUST_USE restore_withdrawals(struct backup_source *source, struct keyspace *restored,
 					    struct withdrawals *out);

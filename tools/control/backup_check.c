@@ -174,10 +174,7 @@ static enum vs_err note_reading(void *check, struct backup_schedule *s)
 	if (!is_same_backup(s, &c->v.schedule))
 		return VS_ERR_INTR;
 	if (c->is_damaged) {
-		snprintf(s->error, sizeof s->error, "it cannot be restored any more: %.200s",
-			 c->v.repository.why);
-		s->good_s = 0;
-		s->is_doubted = s->is_requested = true;
+		backup_schedule_note_damage(s, c->v.repository.why);
 		return VS_OK;
 	}
 	s->checks.verified_s = c->next.verified_s;

@@ -281,6 +281,22 @@ static enum vs_err apply_counts(const struct change *change, struct backup_sched
 				"all counts would be 0; to stop the backups, use --off");
 }
 
+/* A command has found damage in a backup.  The newest may share that object with an older one. */
+static void apply_damage(struct bytes request, struct backup_schedule *s)
+{
+	struct admin_field series, number;
+	char cause[OBJSTORE_WHY_MAX];
+
+	if (admin_find(request, "damaged_series", ADMIN_NUMBER, &series) ||
+	    admin_find(request, "damaged_number", ADMIN_NUMBER, &number) ||
+	    !has_text(request, "damage", cause, sizeof cause) || series.number != s->series)
+		return;
+	if (number.number == s->written)
+		backup_schedule_note_damage(s, cause);
+	else
+		s->is_doubted = s->is_requested = true;
+}
+
 static enum vs_err apply(void *arg, struct backup_schedule *s)
 {
 	struct change *change = arg;
@@ -297,6 +313,7 @@ static enum vs_err apply(void *arg, struct backup_schedule *s)
 	if (has_text(change->request, "key_file", s->key_file, sizeof s->key_file))
 		s->is_plain = has_flag(change->request, "plain");
 	s->is_requested |= has_flag(change->request, "now") || change->deletes;
+	apply_damage(change->request, s);
 	return apply_counts(change, s);
 }
 

@@ -3,7 +3,7 @@
  *
  * That is a deleted S3 key, a revoked TLS key, and a bucket's public access that was ended, changed
  * or blocked.  The schedule makes a backup after each of these, and a restore applies what
- * the newest backup of the series says about them.
+ * the newest backup in the place says about them.
  *
  * Thread rule: thread-safe.  The errors are those of the keyspaces.
  */
