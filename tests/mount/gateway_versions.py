@@ -53,7 +53,7 @@ def command(*args):
 
 def refused(cause, *args):
     status, said = command(*args)
-    assert status and cause in said, (args, status, said)
+    assert status == 3 and cause in said, (args, status, said)
 
 
 def fails(number, call, *args):
@@ -147,6 +147,14 @@ def suspension():
     set_versioning(s3, b, "Suspended").expect(200)
     s3("DELETE", b + "/k").expect(204)
     assert listed(s3, b)[0] == ("DeleteMarker", "k", "null", True) and ids(s3, b) == ["null", last, first]
+    set_versioning(s3, b).expect(200)
+    put(s3, b + "/k")
+    marker = s3("GET", b, query={"versions": "", "max-keys": 2}).all("NextVersionIdMarker")[0]
+    after_null = {"key-marker": "k", "version-id-marker": "null"}
+    assert [v[2] for v in listed(s3, b, **after_null)] == [last, first]
+    at(s3, "DELETE", b + "/k", "null").expect(204)
+    assert [v[2] for v in listed(s3, b, **{**after_null, "version-id-marker": marker})] == [last, first]
+    assert b"NextVersionIdMarker" in s3("GET", b, query={"versions": "", **after_null}).expect(400).body
 
 
 def awkward_keys():
@@ -280,6 +288,33 @@ def permissions():
     at(s3, "DELETE", k, plain).expect(204)
 
 
+def readers():
+    """The owner reads every version, and a new one has no more readers than the last."""
+    b = new_bucket("/readers")
+    subprocess.check_call(["setfacl", "-m", "u:5002:rwx,u:5003:x", "readers"])
+    writer, reader = new_client("5002:5002"), new_client("5003:5003")
+    closed = put(writer, b + "/closed", b"1")
+    reader("GET", b + "/closed").expect(200)
+    at(writer, "PUT", b + "/closed", closed, sub="acl", headers={"x-amz-acl": "private"}).expect(200)
+    secret = put(new_client("5002:5002", "--umask", "077"), b + "/secret", b"1")
+    put(writer, b + "/open")
+    policy = json.dumps({"Statement": {"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject",
+                                       "Resource": "arn:aws:s3:::readers/*"}})
+    s3("PUT", b, policy.encode(), query={"policy": ""}).expect(204)
+    assert [s3.send("GET", b + key).status for key in ("/open", "/closed", "/secret")] == [200, 403, 403]
+    s3("DELETE", b, query={"policy": ""}).expect(204)
+    for k, version in (b + "/closed", closed), (b + "/secret", secret):
+        assert at(s3, "GET", k, version).expect(200).body == b"1"
+        s3("PUT", k + "-copy", headers={"x-amz-copy-source": k}).expect(200)
+        put(writer, k, b"2")
+        assert s3("GET", k).body == writer("GET", k).body == b"2"
+        for name in k, k + "-copy":
+            reader("GET", name).expect(403)
+        writer("DELETE", k).expect(204)
+        put(writer, k)
+        reader("GET", k).expect(200)
+
+
 def public():
     b = new_bucket("/public")
     old, _ = put(s3, b + "/k", b"old"), put(s3, b + "/k", b"new")
@@ -333,6 +368,7 @@ def snapshots():
     s3("PUT", "/now-versioned").expect(200)
     pathlib.Path("file").write_text("then")
     admin(DATA, "snapshot", "create", "then")
+    admin(DATA, "backup", str(TOP / "plain"))
     s3("DELETE", "/was-versioned").expect(204)
     pathlib.Path("file").write_text("now")
     new = {b: put(s3, b + "/new") for b in (new_bucket("/now-versioned"), "/locks", new_bucket("/later"))}
@@ -350,7 +386,7 @@ def volumes():
     admin(DATA, "volume", "create", "tenant", "--size", "4M")
     b = new_bucket("/tenant", has_lock=True, client=root)
     first = put(root, b + "/k", bytes(3 << 20))
-    root("PUT", b + "/k", bytes(3 << 20)).expect(507)
+    assert b"volume" in root("PUT", b + "/k", bytes(3 << 20)).expect(507).body
     at(root, "DELETE", b + "/k", first).expect(204)
     until("the space is free",
           lambda: root("PUT", b + "/k", bytes(3 << 20), headers=locked("COMPLIANCE")).status == 200)
@@ -359,19 +395,37 @@ def volumes():
     assert not status, said
     refused("--break-locks", "volume", "delete", "tenant", "--yes")
     root("GET", b + "/k").expect(200)
+    admin(DATA, "backup", str(TOP / "with-tenant"))
     admin(DATA, "volume", "delete", "tenant", "--yes", "--break-locks")
+    refused("versioned", "restore", TOP / "with-tenant", "--path", "tenant")
     root("GET", b + "/k").expect(404, "NoSuchBucket")
 
 
 def backups():
     """Both formats have the bit 32, so that an earlier release refuses them."""
     admin(DATA, "backup", str(TOP / "backup"))
-    refused("versioned", "restore", TOP / "backup", "--path", "/locks", "--to", TOP / "copy")
+    for path in "/locks", "/locks/k":
+        refused("versioned", "restore", TOP / "backup", "--path", path, "--to", TOP / "copy")
     assert not os.path.exists(TOP / "copy")
+    status, said = command("restore", TOP / "backup", "--path", "/", "--to", TOP / "copy")
+    assert status == 3 and "buckets that are left out" in said and "could not be set" not in said, said
+    refused("restore '/now-versioned'", "restore", TOP / "plain", "--path", "now-versioned", "--force")
     subprocess.check_call(["veristore-admin", "restore", TOP / "backup", TOP / "restored"])
     slots = (TOP / "restored/super").read_bytes()
     assert any(struct.unpack_from("<I", slots, off + 12)[0] & 32 for off in range(0, len(slots), 4096))
     assert struct.unpack_from("<I", (TOP / "backup").read_bytes(), 36)[0] & 32
+
+
+def tier():
+    admin(DATA, "volume", "create", "tenant", "--size", "1G")
+    for b in new_bucket("/tiered", client=root), new_bucket("/tenant", client=root):
+        for _ in range(2):
+            put(root, b + "/k", os.urandom(1 << 20))
+    for verb, path, size in (("evict", "tiered", 2), ("evict", "/", 2), ("warm", "tenant", 2), ("warm", "/", 2),
+                             ("evict", "/", 4)):
+        status, said = command("tier", verb, path)
+        assert not status and f" {size}.0 MiB" in said, (verb, path, said)
+    refused("versioned", "tier", "warm", "tiered/k")
 
 
 def rule(prefix, action):

@@ -23,7 +23,7 @@ on_day() # DAY CASE...: start at noon UTC, so that no case straddles a midnight
 vs_mount s3=9000
 cases no_locks_by_default private_buckets ignored_parts
 vs_remount "s3=9000,s3-public,s3-lock=30d,s3-access-log=$T/access.log"
-cases versions suspension awkward_keys conditions copies many_deletes locks permissions public access_log
+cases versions suspension awkward_keys conditions copies many_deletes locks permissions readers public access_log
 cases mounts snapshots volumes backups
 vs_unmount
 vs_expect 0 '' veristore-admin fsck "$DATA"
@@ -39,3 +39,13 @@ vs_expect 0 '' veristore-admin restore "$SRC/tests/fixtures/gateway/versions-1.b
 vs_mount s3=9000
 cases fixture
 vs_unmount
+
+# The tier is the endpoint of another store.
+DATA=$T/server
+vs_mount s3=9001
+mkdir "$MNT/bucket"
+eval "$(vs_admin key create tier --user "$UID" --env 2>/dev/null)"
+DATA=$T/tiered MNT=$T/tiered-mnt
+mkdir "$MNT"
+AWS_EC2_METADATA_DISABLED=true no_proxy='*' vs_mount s3=9000,tier=s3://bucket/fs,tier-endpoint=http://127.0.0.1:9001
+cases tier

@@ -17,9 +17,6 @@
 #define NAME_TEXT_MAX (24 + KEY_NAME_MAX) /* a number, a slash and a name */
 #define OWN_XATTRS "trusted.veristore."   /* the daemon's own notes, and public access */
 #define WARNINGS_MAX 10u
-#define VERSIONED                                                                                  \
-	"it is a versioned bucket; restore the whole backup elsewhere, and copy its objects over " \
-	"S3"
 
 /* A name to create.  The directory with id 0 holds the top one. */
 struct name {
@@ -219,12 +216,6 @@ static enum vs_err add_file(struct restore_files *r, const struct snapshot_file 
 	if (!names)
 		return VS_ERR_NOMEM;
 	r->names = names;
-	err = object_check_unversioned(r->view.keys, f->id, &f->o);
-	r->has_reported |= err == VS_ERR_NOTSUP;
-	if (err == VS_ERR_NOTSUP)
-		admin_say("cannot restore the directory: " VERSIONED);
-	if (err)
-		return err;
 	names[r->name_count] = (struct name){f->id, parent, strndup(path.p, path.len)};
 	if (!names[r->name_count++].path)
 		return VS_ERR_NOMEM;
@@ -247,9 +238,9 @@ static enum vs_err add_visited(void *arg, struct snapshot_visit *v)
 	const uint64_t parent = v->tag;
 
 	if (object_check_unversioned(r->view.keys, v->file[0].id, &v->file[0].o) == VS_ERR_NOTSUP) {
-		admin_say("%.*s is left out: " VERSIONED, (int)v->name.len,
+		admin_say("%.*s is left out: it is " RESTORE_FILES_VERSIONED, (int)v->name.len,
 			  (const char *)v->name.p);
-		r->result.inexact++;
+		r->result.versioned++;
 		return VS_OK;
 	}
 	v->tag = v->file[0].id;

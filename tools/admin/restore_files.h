@@ -19,12 +19,16 @@
 #define RESTORE_FILES_HOLDER "0"
 #define RESTORE_FILES_TOP RESTORE_FILES_HOLDER "/top"
 
+#define RESTORE_FILES_VERSIONED \
+	"a versioned bucket; restore the whole backup elsewhere, and copy its objects over S3"
+
 struct restore_files;
 
 struct restore_files_result {
 	uint64_t files, bytes;
-	uint64_t damaged; /* files that were left out */
-	uint64_t inexact; /* owners and extended attributes that could not be set */
+	uint64_t damaged;   /* files that were left out */
+	uint64_t inexact;   /* owners and extended attributes that could not be set */
+	uint64_t versioned; /* buckets that were left out */
 };
 
 /* Read the metadata.  source outlives *out. */
@@ -34,7 +38,8 @@ const struct backup_view *restore_files_view(const struct restore_files *r);
 
 /*
  * Write the file with the id `top` into the empty directory dir_fd.  Of a directory, only what lies
- * on the path `below` is written, and everything under the end of that path.  Call it once.
+ * on the path `below` is written, and everything under the end of that path.  That path must not
+ * lead through a versioned bucket.  Call it once.
  */
 enum admin_exit restore_files_write(struct restore_files *r, uint64_t top, struct bytes below,
 				    int dir_fd, struct restore_files_result *out);

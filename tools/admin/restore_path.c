@@ -1,6 +1,7 @@
 #include "tools/admin/restore_path.h"
 
 #include "engine/object/object_recover.h"
+#include "engine/object/object_versions.h"
 #include "tools/admin/output_check.h"
 #include "tools/admin/output_file.h"
 #include "tools/admin/private_directory.h"
@@ -123,7 +124,8 @@ static void find_store_path(struct admin_client *c, bool is_copy, struct destina
 	    !mountinfo_store_path(real, directory))
 		return;
 	d->is_on_client = config_is_client_source(m.source);
-	snprintf(d->store_path, sizeof d->store_path, "%s/%s", directory, d->name);
+	snprintf(d->store_path, sizeof d->store_path, "%s/%s",
+		 strcmp(directory, "/") ? directory : "", d->name);
 	if (is_copy)
 		c->path = real;
 }
@@ -215,6 +217,11 @@ static enum admin_exit find_in_backup(const struct backup_view *view, const stru
 	*top = f.id;
 	while (!err && (name = object_path_next(&rest)).len) {
 		err = backup_view_lookup(view, f.id, name, &f);
+		if (!err && object_check_unversioned(view->keys, f.id, &f.o) == VS_ERR_NOTSUP) {
+			admin_say("cannot restore %s: %.*s is " RESTORE_FILES_VERSIONED, shown,
+				  (int)name.len, (const char *)name.p);
+			return ADMIN_FAILED;
+		}
 		if (rest.len >= d->below.len)
 			*top = f.id;
 	}
@@ -391,6 +398,13 @@ static void report(const struct admin_client *c, const struct destination *d,
 		words_line(stdout, "what it has replaced is in %s", d->recovered.text);
 	if (r->inexact)
 		admin_say("%" PRIu64 " owners or extended attributes could not be set", r->inexact);
+	if (r->versioned)
+		admin_say("versioned buckets that are left out: %" PRIu64, r->versioned);
+}
+
+static bool is_exact(const struct restore_files_result *r)
+{
+	return !r->damaged && !r->inexact && !r->versioned;
 }
 
 static enum admin_exit write_copy(struct admin_client *c, struct restore_files *files, uint64_t top,
@@ -401,7 +415,7 @@ static enum admin_exit write_copy(struct admin_client *c, struct restore_files *
 
 	if (rc)
 		return rc;
-	if (!result.files || (d->replaces && (result.damaged || result.inexact))) {
+	if (!result.files || (d->replaces && !is_exact(&result))) {
 		admin_say("%s stays as it is, because the copy is not exact%s", d->shown,
 			  result.files ? "; restore it under another name with --to" : "");
 		return ADMIN_FAILED;
@@ -415,7 +429,7 @@ static enum admin_exit write_copy(struct admin_client *c, struct restore_files *
 	if (d->fills && !d->replaces && restore_files_set_directory(files, top, d->parent_fd))
 		rc = ADMIN_FAILED;
 	report(c, d, &result);
-	return result.damaged || result.inexact ? ADMIN_FAILED : rc;
+	return is_exact(&result) ? rc : ADMIN_FAILED;
 }
 
 static enum admin_exit restore(struct admin_client *c, struct restore_files *files,

@@ -1,6 +1,7 @@
 #include "tools/control/serve_tier.h"
 
 #include "engine/object/object_api.h"
+#include "engine/object/object_versions.h"
 #include "tools/control/restart_check.h"
 #include "tools/control/serve_cluster.h"
 #include "tools/control/serve_open_files.h"
@@ -123,10 +124,18 @@ static enum vs_err move_files(const struct admin_commands *c, bool warm, struct 
 		return answer(c, err, w, why);
 	err = object_api_find(store_keyspace(c->store), path.bytes, &found);
 	if (err || !found.id) {
-		err = err ? err : VS_ERR_NOENT;
+		struct bytes rest = path.bytes;
+		const bool is_key =
+			object_check_unversioned_name(store_keyspace(c->store),
+						      object_path_next(&rest)) == VS_ERR_NOTSUP;
+
+		err = is_key ? VS_ERR_PERM : err ? err : VS_ERR_NOENT;
 		snprintf(why, ADMIN_WHY_MAX, "%.*s: %s",
 			 path.bytes.len < 400 ? (int)path.bytes.len : 400,
-			 (const char *)path.bytes.p, vs_err_text(err));
+			 (const char *)path.bytes.p,
+			 is_key ? "the keys of a versioned bucket are no paths; name the whole "
+				  "bucket"
+				: vs_err_text(err));
 		return err;
 	}
 	err = warm ? tier_warm(t, found.id, progress, &bytes) : tier_flush(t, progress);

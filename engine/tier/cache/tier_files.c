@@ -1,4 +1,5 @@
 /* The commands flush, warm and evict. */
+#include "engine/object/object_versions.h"
 #include "engine/tier/tier_deferred_int.h"
 
 #include <stdlib.h>
@@ -142,6 +143,20 @@ static enum vs_err push_directory(struct visit *v, uint64_t id)
 	return VS_OK;
 }
 
+/* A versioned bucket has its files below a hidden root. */
+static enum vs_err push_versions(struct visit *v, uint64_t bucket)
+{
+	struct keyspace *keys = store_keyspace(v->t->store);
+	char name[VERSIONS_TOP_LEN + 1];
+	struct object_entry top;
+	const enum vs_err err = object_lookup(keys, object_hidden_root_of(keys, bucket),
+					      object_versions_name(bucket, name), &top);
+
+	if (err)
+		return err == VS_ERR_NOENT ? VS_OK : err;
+	return push_directory(v, top.object);
+}
+
 static enum vs_err visit_object(struct visit *v, uint64_t id)
 {
 	struct object_raw raw;
@@ -150,6 +165,9 @@ static enum vs_err visit_object(struct visit *v, uint64_t id)
 
 	if (err)
 		return err == VS_ERR_NOENT ? VS_OK : err;
+	err = object_check_unversioned(store_keyspace(v->t->store), id, &o);
+	if (err)
+		return err == VS_ERR_NOTSUP ? push_versions(v, id) : err;
 	if (S_ISDIR(o.mode))
 		return push_directory(v, id);
 	if (!S_ISREG(o.mode) || (o.flags & OBJECT_INLINE))

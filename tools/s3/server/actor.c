@@ -18,6 +18,7 @@ void actor_become(struct actor *a, uint32_t uid, uint32_t gid, const struct grou
 	a->call.gid = gid;
 	a->call.in_group = is_in_group;
 	a->call.caller = a;
+	a->is_public = false;
 }
 
 void actor_note_clock(struct actor *a, int64_t client_s, uint64_t mono_ns)

@@ -33,6 +33,7 @@ struct actor {
 	int64_t client_clock_ns; /* see actor_note_clock */
 	bool privileged;         /* no permission is checked, whatever the uid */
 	bool is_ordinary;        /* uid 0 is a user like any other */
+	bool is_public;          /* it is anybody, in the name of the user who has granted that */
 	bool has_client;         /* somebody waits for it, unlike for background work */
 	bool entered;
 	uint32_t slot; /* of files_begin_serving, while it has a client and has entered */

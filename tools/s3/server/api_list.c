@@ -149,7 +149,8 @@ static enum vs_err VS_MUST_USE put_metadata(struct api_call *c, const char *key,
 {
 	struct text *t = &c->reply.body;
 	const char *tags;
-	enum vs_err err = source_open_found(&c->actor, &v->attr, &c->source);
+	enum vs_err err = source_open_found(&c->actor, &v->attr, versions_may_read_all(&c->objects),
+					    &c->source);
 
 	c->source.version = *v; /* the file may have changed since */
 	if (!err)
@@ -354,13 +355,18 @@ enum fault api_list_versions(struct api_call *c)
 		return api_refuse(c, FAULT_ARGUMENT, "version-id-marker");
 	p.after_version = *marker ? marker : NULL;
 	p.with_owner = p.as_versions = true;
-	if (fault || (fault = put_objects(&p)))
-		return fault;
+	if (!fault)
+		fault = put_objects(&p);
+	if (fault) /* keys that are no paths cannot be invalid */
+		return fault == FAULT_KEY && *marker && !objects_are_files(&c->objects)
+			       ? FAULT_NULL_IS_GONE
+			       : fault;
 	put_key(&p, t, "Prefix", p.prefix);
 	put_marker(&p, "KeyMarker", p.after);
 	text_xml(t, "VersionIdMarker", marker);
 	if (p.more) {
 		put_marker(&p, "NextKeyMarker", p.last);
+		p.last_note.is_null = false; /* its number keeps the place, even if it is deleted */
 		text_xml(t, "NextVersionIdMarker", versions_id(&p.last_note, id));
 	}
 	return page_end(&p, "ListVersionsResult");

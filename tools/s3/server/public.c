@@ -126,6 +126,7 @@ static enum vs_err VS_MUST_USE admit_by_setting(struct actor *a, uint64_t bucket
 		return err ? err : VS_ERR_ACCES;
 	actor_become(a, author.uid, author.gid, &author.groups);
 	a->is_ordinary = by_acl;
+	a->is_public = true;
 	return VS_OK;
 }
 

@@ -21,7 +21,8 @@ static enum vs_err VS_MUST_USE apply_former_access(const struct actor *a,
 	return actor_may(a, &former, VFS_MAY_READ);
 }
 
-enum vs_err source_open_found(struct actor *a, const struct files_attr *attr, struct source *out)
+enum vs_err source_open_found(struct actor *a, const struct files_attr *attr, bool is_granted,
+			      struct source *out)
 {
 	struct files_attr now = *attr;
 	enum vs_err err = VS_OK;
@@ -37,10 +38,10 @@ enum vs_err source_open_found(struct actor *a, const struct files_attr *attr, st
 	}
 	if (!err)
 		err = meta_version_load(a, &now, &out->version);
-	if (!err)
+	if (!err && !is_granted)
 		err = actor_may(a, &now, VFS_MAY_READ);
 	out->file_mode = now.mode;
-	if (!err && out->file)
+	if (!err && !is_granted && out->file)
 		err = apply_former_access(a, &out->version.attr);
 	if (err)
 		source_close(out);
@@ -59,7 +60,7 @@ enum vs_err source_open(struct actor *a, uint64_t bucket, struct bytes key, stru
 		    (!err && (!p.found || S_ISDIR(p.attr.mode) != path_names_dir(key))))
 			return VS_ERR_NOENT;
 		if (!err)
-			err = source_open_found(a, &p.attr, out);
+			err = source_open_found(a, &p.attr, false, out);
 	}
 	if (!err)
 		err = meta_version_named(a, &out->version, p.dir.id, p.rest, p.moved_ns);

@@ -29,9 +29,12 @@ enum vs_err VS_MUST_USE source_open(struct actor *a, uint64_t bucket, struct byt
  */
 enum vs_err VS_MUST_USE source_open_content(struct actor *a, uint64_t bucket, struct bytes key,
 					    bool collects, struct source *out);
-/* The same for an object that was just found.  VS_ERR_STALE: it is gone. */
+/*
+ * The same for an object that was just found.  With is_granted, its permissions do not count.
+ * VS_ERR_STALE: it is gone.
+ */
 enum vs_err VS_MUST_USE source_open_found(struct actor *a, const struct files_attr *attr,
-					  struct source *out);
+					  bool is_granted, struct source *out);
 /* s may be zeroed, or closed already. */
 void source_close(struct source *s);
 

@@ -229,6 +229,18 @@ static int64_t date_of(const struct attempt *t)
 	       OBJECT_DATE_TICK_NS * OBJECT_DATE_TICK_NS;
 }
 
+/* A plain put keeps the permissions of the object, so a version gets no further readers. */
+static enum vs_err VS_MUST_USE limit_readers(const struct attempt *t, struct audience *audience)
+{
+	const enum vs_err err =
+		t->has_version && !t->version.note.is_marker
+			? files_restrict_audience(t->objects->actor->fs, &t->version.attr,
+						  VFS_MAY_READ, audience)
+			: VS_OK;
+
+	return err == VS_ERR_NOENT ? VS_ERR_CHANGED : err;
+}
+
 /* `what` has the content and the headers, and space for two more attributes in xattrs. */
 static enum vs_err VS_MUST_USE try_add(struct attempt *t, struct vfs_placement what,
 				       struct vfs_xattr *xattrs, uint64_t size, struct version *out)
@@ -239,10 +251,15 @@ static enum vs_err VS_MUST_USE try_add(struct attempt *t, struct vfs_placement w
 	struct version_note note = out->note;
 	struct key_way *way = &t->way;
 	struct bytes digest = {"", 1}, name; /* the digest is unknown */
+	struct audience audience = {.len = 0};
 	enum vs_err err = check_may_add(t);
 
+	if (!err && !note.is_marker)
+		err = limit_readers(t, &audience);
 	if (err)
 		return err;
+	files_intersect_audience(&audience, what.audience);
+	what.audience = audience_bytes(&audience);
 	what.mtime_ns = date_of(t);
 	note.number = t->has_version ? t->version.note.number + 1 : 1;
 	if (!note.is_marker && !note.lock.mode && settings->mode) {

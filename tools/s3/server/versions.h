@@ -15,7 +15,8 @@
  * change of a lock and a deletion both depend on the version's record, so they cannot cross.
  *
  * Each key has the permissions of a file in the bucket's directory, but only the owner of the
- * bucket may delete a version.
+ * bucket may delete a version, and that user may read all.  A version has no readers, besides its
+ * writer, whom the one before it lacks.
  *
  * Thread rule: that of the actor.
  */
@@ -48,6 +49,12 @@ static inline int64_t versions_period_s(const struct versioning *v)
 static inline bool versions_is_owner(const struct objects *o)
 {
 	return !o->actor->call.uid || o->actor->call.uid == o->dir.uid;
+}
+
+/* Nobody can keep a version from the bucket's owner.  A policy does not pass that right on. */
+static inline bool versions_may_read_all(const struct objects *o)
+{
+	return !objects_are_files(o) && versions_is_owner(o) && !o->actor->is_public;
 }
 
 /* Whether the retention forbids a deletion now.  Only the owner can bypass governance. */

@@ -266,7 +266,7 @@ enum vs_err versions_open(const struct objects *o, struct bytes key, const char 
 	for (uint32_t n = 0; n < CHANGE_ATTEMPTS && err == VS_ERR_STALE; n++) {
 		err = versions_find(o, key, id, &v);
 		if (!err && !v.note.is_marker)
-			err = source_open_found(o->actor, &v.attr, out);
+			err = source_open_found(o->actor, &v.attr, versions_may_read_all(o), out);
 	}
 	if (err)
 		return err;

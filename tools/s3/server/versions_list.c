@@ -51,7 +51,8 @@ static void pass(struct scan *s, struct bytes text, char last)
 	s->bound[s->bound_len++] = last;
 }
 
-/* Only versions below this number are due.  Without the version "null", it has to show all. */
+/* Only versions below this number are due.  VS_ERR_INVAL: the marker "null" has no place any more.
+ */
 static enum vs_err VS_MUST_USE resume(const struct scan *s, uint64_t *below)
 {
 	const struct listing_query *q = s->query;
@@ -67,7 +68,7 @@ static enum vs_err VS_MUST_USE resume(const struct scan *s, uint64_t *below)
 		err = versions_find_in(s->actor, s->dir, META_NULL_ID, &v);
 	if (!err)
 		*below = v.note.number;
-	return err == VS_ERR_NOENT ? VS_OK : err;
+	return err == VS_ERR_NOENT ? VS_ERR_INVAL : err;
 }
 
 /* VS_ERR_RANGE: the page is full. */

@@ -106,6 +106,7 @@
 	/* versions and locks */ \
 	X(MARKER, 405, "MethodNotAllowed", "This version is a delete marker, which can only be deleted.") \
 	X(COPY_OF_MARKER, 400, "InvalidRequest", "The source of a copy cannot be a delete marker.") \
+	X(NULL_IS_GONE, 400, "InvalidArgument", "The version 'null' that the version-id-marker names does not exist. Continue with the NextVersionIdMarker of the last page, or list again.") \
 	X(HAS_FILES, 409, "InvalidBucketState", "Versioning can be turned on only for an empty bucket, which has no directories on a mount either. Create a new bucket with versioning, and copy the objects into it.") \
 	X(BEING_DELETED, 409, "OperationAborted", "The deletion of this bucket is not finished. Delete it again.") \
 	X(MFA, 501, "NotImplemented", "MFA delete is not implemented. Use an object lock, or a key of another user than the bucket's owner, which cannot delete versions.") \
@@ -128,6 +129,7 @@
 	X(FORM_TOO_LARGE, 400, "EntityTooLarge", "The file is larger than the policy allows, or than 5 GiB.") \
 	/* the server */ \
 	X(FULL, 507, "InsufficientStorage", "No space is left.") \
+	X(QUOTA, 507, "InsufficientStorage", "The bucket's volume has reached its limit of bytes or of files. Delete objects, or versions by their ids, or have the volume resized.") \
 	X(SLOW_DOWN, 503, "SlowDown", "Other requests are using all the memory that the option s3-memory allows.") \
 	X(OVERLOAD, 503, "SlowDown", "The endpoint is serving as many requests as the option s3-connections allows.") \
 	X(UNAVAILABLE, 503, "ServiceUnavailable", "This node cannot serve the request now. A change may or may not have happened.") \
