@@ -22,7 +22,7 @@ static const char *number(uint32_t n)
 static void make_volume(const char *name)
 {
 	const struct object dir = {.mode = S_IFDIR | 0755, .nlink = 2, .parent = OBJECT_ROOT};
-	struct volume v = {.limit = {64u << 20, UINT64_MAX}};
+	struct volume v = {.limit = {.bytes = 64u << 20, .files = UINT64_MAX}};
 	uint64_t cookie;
 	struct txn t;
 
