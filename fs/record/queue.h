@@ -51,7 +51,10 @@ enum vs_err VS_MUST_USE queue_add(struct queue *q, const struct txn *t, struct o
 				  struct queue_ticket *ticket);
 /* The place behind all that is queued. */
 struct queue_ticket queue_end(struct queue *q);
-/* Wait until all before the ticket is stored.  VS_ERR_LOST.  VS_ERR_NO_QUORUM: it stays queued. */
+/*
+ * Wait until all before the ticket is stored.  VS_ERR_LOST.  VS_ERR_NO_QUORUM, VS_ERR_NOSPC: it
+ * stays queued.
+ */
 enum vs_err VS_MUST_USE queue_await(struct queue *q, struct queue_ticket ticket);
 /* When the oldest transaction was added (fs_now_ms).  False: the queue is empty. */
 bool queue_since(struct queue *q, uint64_t *since_ms);

@@ -810,6 +810,29 @@ static void a_full_disk_refuses_a_call_and_no_batch(void **state)
 	write_until_refused(VS_ERR_NOSPC);
 }
 
+static void resize_disks(uint64_t bytes)
+{
+	for (uint32_t id = 1; id <= 3; id++)
+		env_mem_set_capacity(mesh_disk(g->m, id), bytes);
+	pass_ms(5000);
+}
+
+/* Another program fills the disks.  The data of a confined client may not use the reserve. */
+static void a_queue_waits_for_space(void **state)
+{
+	(void)state;
+	queue();
+	mesh_cut(g->m, holder, true);
+	resize_disks(1);
+	mesh_cut(g->m, holder, false);
+	pass_ms(3000);
+	assert_int_equal(delegation_flush(g->fs[holder]), VS_ERR_NOSPC);
+	resize_disks(0);
+	OK(delegation_flush(g->fs[holder]));
+	OK(finish());
+	expect_complete(QUEUED_MODE);
+}
+
 /* --- the keys --- */
 
 static void the_keys_keep_their_format(void **state)
@@ -870,6 +893,7 @@ int main(void)
 		BOTH_WAYS(a_queue_is_stored_although_a_neighbour_has_taken_its_room, CONFINED),
 		BOTH_WAYS(a_full_disk_refuses_a_call_and_no_batch, CLIENT),
 		ON(a_full_disk_refuses_a_call_and_no_batch, MEMBER | FSYNC),
+		ON(a_queue_waits_for_space, CONFINED | FSYNC),
 		ON(the_keys_keep_their_format, CLIENT),
 	};
 
