@@ -676,6 +676,26 @@ static void an_unmount_stores_the_queue_and_leaves_no_keys(void **state)
 	expect_no_keys(session);
 }
 
+/* The number that the earlier session has left says nothing about this batch. */
+static void the_first_batch_of_a_new_session_outlasts_an_outage(void **state)
+{
+	const uint64_t session = store_a_batch();
+
+	(void)state;
+	pass_ms(2 * DELEGATION_IDLE_MS);
+	OK(session_evict(stored_keys(), session, SESSION_EVICTED));
+	expect_no_keys(session);
+	pass_ms(3000);
+	queue();
+	mesh_cut(g->m, holder, true);
+	assert_int_equal(delegation_flush(g->fs[holder]), VS_ERR_NO_QUORUM);
+	mesh_cut(g->m, holder, false);
+	pass_ms(3000);
+	OK(delegation_flush(g->fs[holder]));
+	OK(finish());
+	expect_complete(QUEUED_MODE);
+}
+
 static void a_restart_or_an_eviction_leaves_no_keys(void **state)
 {
 	const uint64_t session = store_a_batch();
@@ -888,6 +908,7 @@ int main(void)
 		BOTH_WAYS(an_unmount_stores_the_queue_and_leaves_no_keys, CLIENT),
 		BOTH_WAYS(an_unmount_stores_the_queue_and_leaves_no_keys, CONFINED),
 		ON_ALL(a_restart_or_an_eviction_leaves_no_keys),
+		BOTH_WAYS(the_first_batch_of_a_new_session_outlasts_an_outage, CLIENT),
 		ON(a_dead_holder_does_not_block_the_duties_of_the_leader, CLIENT),
 		BOTH_WAYS(a_quota_refuses_a_call_and_no_batch, CONFINED),
 		BOTH_WAYS(a_queue_is_stored_although_a_neighbour_has_taken_its_room, CONFINED),
