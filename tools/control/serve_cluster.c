@@ -439,7 +439,7 @@ static enum vs_err check_majority(struct replica *r, uint32_t id, const char *ac
 	if (missing->health.faults & NODE_FAULT_STARVED) {
 		snprintf(why, ADMIN_WHY_MAX, "%s node %u would leave no majority while node %u %s",
 			 action, id, missing->id, serve_peer_obstacle(missing));
-		return VS_ERR_NO_QUORUM;
+		return VS_ERR_NOTSUP; /* as when the shortage prevents its scrub */
 	}
 	snprintf(why, ADMIN_WHY_MAX,
 		 "%s node %u would leave no majority, because node %u %s or remove that node first",
