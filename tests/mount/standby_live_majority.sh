@@ -47,6 +47,7 @@ vs_expect 0 force-new-cluster cl_admin 4 history
 vs_expect 1 revoked timeout 60 veristore "veristore://$(cl_addr 4)" "$MNT" -o identity=node-2.identity
 
 # Once the new cluster has run, it restarts beside the old one.  A member without its majority yields.
+vs_wait 60 cl_admin 4 kv PUT new 3 || fail "the new cluster takes no write"
 cl_stop 4
 cl_launch 4 "$STANDBY"
 cl_stop 1 2 3
