@@ -220,7 +220,7 @@ static void expiry(void)
 	assert_true(testcluster_crash(&mounts));
 	wait_until(!*shell_output("test ! -e " SAVED "/linked"));
 	assert_quiet("test ! -e " SAVED "/f");
-	usleep(2500000); /* nothing may happen, for longer than a pass takes to come */
+	sleep(3); /* nothing may happen, for longer than a pass takes to come */
 	assert_saved("only", "only copy");
 	assert_quiet("rm " SAVED "/only");
 	wait_until(!*shell_output("find m2/.recovered/ -mindepth 1"));
