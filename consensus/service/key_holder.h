@@ -3,10 +3,13 @@
  * name covers them all.
  *
  *   'S' "holder/" HOLDER "/" HEX   HOLDER is "client-NAME", "node-ID" or "ROLE-NAME".  Empty, or
- * for a client u8 version (1), u8 read-only, little-endian u64 volume_tag 'S' "holder-revoked/"
- * HOLDER   u8 version (1), little-endian u64: when it was last revoked by name, in Unix seconds.
- * Only health reads this. 'S' "holder-escaped/" HEX      u8 version (1), u8 1 if the key was last
- * used under a revoked name, with a certificate from before that.  Likewise.
+ *                                  for a client u8 version (1), u8 read-only, u64 volume_tag.
+ *   'S' "holder-revoked/" HOLDER   u8 version (1), u64: when it was last revoked by name, in Unix
+ *                                  seconds.  Only health reads this.
+ *   'S' "holder-escaped/" HEX      u8 version (1), u8 1 if the key was last used under a revoked
+ *                                  name, with a certificate from before that.  Likewise.
+ *
+ * Numbers are little-endian.
  *
  * Thread rule: thread-safe.
  */
