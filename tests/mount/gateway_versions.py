@@ -413,7 +413,8 @@ def backups():
     subprocess.check_call(["veristore-admin", "restore", TOP / "backup", TOP / "restored"])
     slots = (TOP / "restored/super").read_bytes()
     assert any(struct.unpack_from("<I", slots, off + 12)[0] & 32 for off in range(0, len(slots), 4096))
-    assert struct.unpack_from("<I", (TOP / "backup").read_bytes(), 36)[0] & 32
+    frames = subprocess.check_output(["zstd", "-dc", TOP / "backup"])
+    assert struct.unpack_from("<I", frames, 36)[0] & 32
 
 
 def tier():
