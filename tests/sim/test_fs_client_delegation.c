@@ -10,7 +10,6 @@
 #include "engine/snapshot/snapshots.h"
 #include "fs/coherence/rollcall.h"
 #include "fs/snapshot/restore.h"
-#include "tests/fixtures/records.h"
 #include "tests/sim/tenant.h"
 
 enum { FIRST_MODE = 0644, QUEUED_MODE = 0600, LATER_MODE = 0640, OWNER = 7, MTIME_NS = 12345 };
@@ -853,32 +852,6 @@ static void a_queue_waits_for_space(void **state)
 	expect_complete(QUEUED_MODE);
 }
 
-/* --- the keys --- */
-
-static void the_keys_keep_their_format(void **state)
-{
-	struct keyspace *keys = stored_keys();
-	uint64_t session;
-	struct txn txn;
-	struct key k;
-
-	(void)state;
-	txn_init(&txn);
-	key_set(&k, FIXTURE_BYTES(DELEGATION_1_KEY));
-	txn_put(&txn, &k, bytes_of(NULL, 0));
-	key_set(&k, FIXTURE_BYTES(BATCH_NUMBER_1_KEY));
-	txn_put(&txn, &k, FIXTURE_BYTES(BATCH_NUMBER_1_VALUE));
-	OK(keyspace_propose(keys, &txn, &(struct txn_result){0}));
-	txn_fini(&txn);
-	OK(delegation_find(keys, 5, &session));
-	assert_int_equal(session, 7);
-	OK(delegation_drop_all(keys, 7, false, NULL));
-	assert_int_equal(keys_of(7).delegations, 0);
-	assert_int_equal(keys_of(7).numbers, 1);
-	OK(delegation_drop_all(keys, 7, true, NULL));
-	assert_int_equal(keys_of(7).numbers, 0);
-}
-
 #define ON(test, how) \
 	((struct CMUnitTest){#test " " #how, test, set_up, tear_down, &(enum variant){how}})
 #define BOTH_WAYS(test, where) ON(test, where), ON(test, where | FSYNC)
@@ -915,7 +888,6 @@ int main(void)
 		BOTH_WAYS(a_full_disk_refuses_a_call_and_no_batch, CLIENT),
 		ON(a_full_disk_refuses_a_call_and_no_batch, MEMBER | FSYNC),
 		ON(a_queue_waits_for_space, CONFINED | FSYNC),
-		ON(the_keys_keep_their_format, CLIENT),
 	};
 
 	cmocka_set_test_filter(getenv("VS_CASE"));

@@ -1,5 +1,6 @@
-/* test_fs_client_delegation_keys: the keys of delegations that a confined client may write. */
+/* test_fs_client_delegation_keys: the keys of delegations, and who may write them. */
 #include "engine/object/object_delegation.h"
+#include "tests/fixtures/records.h"
 #include "tests/sim/tenant.h"
 
 static struct tenant t;
@@ -53,10 +54,40 @@ static void a_confined_client_changes_only_its_own_keys(void **state)
 	mesh_free(t.g.m);
 }
 
+static bool is_stored(struct key k)
+{
+	return !keyspace_find(t.keys, &k, &(struct key_pair){0});
+}
+
+static void the_keys_keep_their_format(void **state)
+{
+	uint64_t session;
+	struct txn txn;
+	struct key k;
+
+	(void)state;
+	tenant_begin(&t, 1);
+	txn_init(&txn);
+	key_set(&k, FIXTURE_BYTES(DELEGATION_1_KEY));
+	txn_put(&txn, &k, bytes_of(NULL, 0));
+	key_set(&k, FIXTURE_BYTES(BATCH_NUMBER_1_KEY));
+	txn_put(&txn, &k, FIXTURE_BYTES(BATCH_NUMBER_1_VALUE));
+	commit(&t, &txn);
+	OK(delegation_find(t.keys, 5, &session));
+	assert_int_equal(session, 7);
+	OK(delegation_drop_all(t.keys, 7, false, NULL));
+	assert_false(is_stored(key_of(5, 7)));
+	assert_true(is_stored(key_of(0, 7)));
+	OK(delegation_drop_all(t.keys, 7, true, NULL));
+	assert_false(is_stored(key_of(0, 7)));
+	mesh_free(t.g.m);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_confined_client_changes_only_its_own_keys),
+		cmocka_unit_test(the_keys_keep_their_format),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
