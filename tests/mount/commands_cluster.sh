@@ -83,7 +83,7 @@ for id in 1 2 3; do cl_launch $id identity=node-$id.identity; done
 vs_wait 60 cl_admin 1 volume create ci --size 1G || fail "no cluster"
 cl_launch 4 "identity=node-4.identity,node=4@$(cl_addr 4),standby"
 vs_mount_client veristore:// "$MNT" identity=client-app.identity
-vs_expect 0 '' veristore-admin --identity admin-bob.identity status
+vs_wait 60 veristore-admin --identity admin-bob.identity status || fail "the standby gets no complete copy"
 
 run_table <<END
 0|changed|created|on 1 cert --client web --volume ci
