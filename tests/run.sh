@@ -1,7 +1,7 @@
 #!/bin/bash
 # Run the built tests and count them.
 #
-#   run.sh [NAME...]    NAME: a folder (unit crash sim fuzz mount), a program
+#   run.sh [NAME...]    NAME: a folder (unit crash sim fuzz mount mount/tier), a program
 #                       (test_base, unit/test_base), a glob of them, or a suite (short long ci)
 #
 # Environment: VARIANT (release), TEST_SECONDS per program (900; 3000 in the guest),
@@ -110,11 +110,9 @@ all_tests()
 		f=${f#"$build"/tests/}
 		[ -e "tests/$f.c" ] && echo "$f"
 	done
-	for f in tests/mount/*.sh; do
-		case $f in
-		tests/mount/lib*.sh | 'tests/mount/*.sh') ;;
-		*) f=${f#tests/} && echo "${f%.sh}" ;;
-		esac
+	for f in tests/mount/*/*.sh; do
+		f=${f#tests/}
+		echo "${f%.sh}"
 	done
 }
 
@@ -141,7 +139,7 @@ select_tests()
 		[ $# -gt 0 ] || echo "$t"
 		for n; do
 			# shellcheck disable=SC2053
-			if [[ $t == $n || ${t#*/} == $n || ${t%%/*} == "$n" ]] || in_suite "$t" "$n"; then
+			if [[ $t == $n || ${t##*/} == $n || $t == "$n"/* ]] || in_suite "$t" "$n"; then
 				echo "$t"
 				break
 			fi

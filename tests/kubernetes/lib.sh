@@ -125,7 +125,7 @@ has_restarted() # POD CONTAINER
 controller() # METHOD JSON
 {
 	(cd "/var/lib/kubelet/pods/$(pod_field "$(pod_of controller)" .metadata.uid)/volumes/kubernetes.io~empty-dir/socket" &&
-		"$SRC/tests/mount/csi_client.py" csi.sock "$@")
+		"$SRC/tests/mount/deployment/csi_client.py" csi.sock "$@")
 }
 
 create_volume() # NAME BYTES [MORE_FIELDS]

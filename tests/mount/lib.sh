@@ -1,6 +1,6 @@
 # Helpers for the mount cases; sourced by each of them, first thing:
 #
-#   . "$(dirname "$0")/lib.sh"
+#   . "$(dirname "$0")/../lib.sh"
 #
 # It skips (exit 77) where FUSE cannot be mounted, makes a directory of its own
 # ($T, below TMPDIR) with an empty $DATA (not there yet) and $MNT, and takes
@@ -61,7 +61,8 @@ command -v fusermount3 >/dev/null || skip "no fusermount3 here (package fuse3)"
 (: <>/dev/fuse) 2>/dev/null || skip "/dev/fuse cannot be opened: not permitted"
 
 SRC=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
-SELF=$SRC/tests/mount/${0##*/}
+SELF=$(realpath -- "$0")
+export PYTHONPATH=$SRC/tests/mount # the modules that several subjects share
 VS_BIN=${VS_BIN:-$SRC/build/release}
 [ -x "$VS_BIN/veristore" ] || skip "veristore was not built"
 PATH=$VS_BIN:$PATH:/usr/sbin:$SRC/build # deps.sh puts promtool there

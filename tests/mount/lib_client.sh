@@ -79,7 +79,7 @@ client_holds()
 holder_start()
 {
 	rm -f "$T/$1".{ready,go,held}
-	python3 "$SRC/tests/mount/client_holder.py" hold "$T/$1/$1" "$T/$1" >"$T/$1.held" 2>"$T/$1.holder.err" &
+	python3 "$SRC/tests/mount/client/client_holder.py" hold "$T/$1/$1" "$T/$1" >"$T/$1.held" 2>"$T/$1.holder.err" &
 	vs_wait 60 test -e "$T/$1.ready" || fail "the holder on $1 does not start"
 }
 
@@ -97,5 +97,5 @@ holder_saved()
 
 is_locked()
 {
-	python3 "$SRC/tests/mount/client_holder.py" probe "$T/$1/$2"
+	python3 "$SRC/tests/mount/client/client_holder.py" probe "$T/$1/$2"
 }

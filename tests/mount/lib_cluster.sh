@@ -1,7 +1,7 @@
 #!/bin/bash
 # Helpers for cases with several nodes on this machine; sourced after lib.sh:
 #
-#   . "$(dirname "$0")/lib.sh"
+#   . "$(dirname "$0")/../lib.sh"
 #   . "$SRC/tests/mount/lib_cluster.sh"
 #
 #   cl_form N [OPTIONS]      start nodes 1..N of a new cluster, each with a mount

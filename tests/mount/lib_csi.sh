@@ -25,5 +25,5 @@ csi_cluster()
 
 csi_run()
 {
-	/usr/bin/python3 -B "$SRC/tests/mount/csi_cases.py" "$@" || fail "$* has failed"
+	/usr/bin/python3 -B "$SRC/tests/mount/deployment/csi_cases.py" "$@" || fail "$* has failed"
 }

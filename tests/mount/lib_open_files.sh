@@ -9,7 +9,7 @@ service_start() # NAME DIRECTORY
 		printf old >"$2/$file"
 	done
 	rm -f "$T/$1".{ready,go}
-	python3 "$SRC/tests/mount/open_files.py" "$2" "$T/$1" >"$T/$1.outcomes" 2>&1 &
+	python3 "$SRC/tests/mount/snapshots/open_files.py" "$2" "$T/$1" >"$T/$1.outcomes" 2>&1 &
 	echo $! >"$T/$1.service"
 	vs_wait 60 test -e "$T/$1.ready" || fail "service $1 does not start: $(cat "$T/$1.outcomes")"
 }

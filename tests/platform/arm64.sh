@@ -30,7 +30,7 @@ for program in "${programs[@]}"; do
 	chmod +x "$dir/bin/$program"
 done
 # A test does not recognize an emulated daemon as its own, but the PID namespace ends it.
-for test in compat admin_backup_key; do
+for test in formats/compat admin/admin_backup_key; do
 	VS_BIN=$dir/bin timeout -s KILL 1800 unshare --pid --kill-child --mount-proc bash "tests/mount/$test.sh"
 	echo "PASS mount/$test on arm64"
 done

@@ -5,7 +5,6 @@
 . "$SRC/tests/mount/lib_cluster.sh"
 . "$SRC/tests/mount/lib_client.sh"
 need podman runc busybox smbd smbclient ganesha.nfsd nfs-cp ip
-SELF=$SRC/tests/platform/containers.sh
 vs_unshare --net
 for dir in /run /var/lib /var/log /var/cache /dev/shm; do
 	mount -t tmpfs tmpfs $dir || fail "cannot hide $dir"

@@ -11,7 +11,6 @@
 #   small_disk DIR SIZE      mount a small file system
 #   stream NAME MIB          print pseudo-random data that depends only on NAME
 . "$(dirname "$0")/../mount/lib.sh"
-SELF=$SRC/tests/s3/${0##*/}
 vs_unshare --net
 
 unset "${!AWS_@}" "${!RCLONE_@}" http_proxy https_proxy all_proxy HTTP_PROXY HTTPS_PROXY ALL_PROXY

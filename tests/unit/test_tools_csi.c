@@ -1,4 +1,4 @@
-/* The parts of veristore-csi that need no cluster.  tests/mount/csi.sh has the rest. */
+/* The parts of veristore-csi that need no cluster.  tests/mount/deployment/csi.sh has the rest. */
 #include "tools/common/units.h"
 #include "tools/csi/capability.h"
 #include "tools/csi/name_lock.h"
