@@ -27,7 +27,7 @@ static char *map_after_read(int fd)
 
 /*
  * Before Linux 6.6, a cluster cannot map a descriptor that appends, and takes a read through O_RDWR
- * for the use of a mapping (docs/kernels.md).
+ * for the use of a mapping (docs/consistency.md).
  */
 static bool maps_direct_io(void)
 {

@@ -4,7 +4,7 @@
  * are made by four users, on one mount and spread over two nodes of a cluster (P4).
  *
  * Not compared: access times, blocks, the size and order of directories, holes
- * (test_mount_fsx.c), and the differences that docs/posix.md lists.
+ * (test_mount_fsx.c), and the differences that docs/limits.md lists.
  *
  * VS_POSIX_SECONDS: time for each setup (10).  VS_SEEDS: that many seeds instead.
  * VS_SEED_FIRST: the first seed (1).  VS_CASE: a pattern of tests to run.

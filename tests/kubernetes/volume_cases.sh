@@ -103,7 +103,7 @@ survives_deleted_plugin()
 	writers_go_on
 }
 
-# A crash of the worker can fail a create that is under way (docs/containers.md), so the writers create nothing.
+# A crash of the worker can fail a create that is under way (docs/crashes.md), so the writers create nothing.
 survives_killed_worker()
 {
 	local crashes

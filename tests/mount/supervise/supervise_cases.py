@@ -1558,7 +1558,7 @@ CASES = (saved_state_stays, crash_fails_unsaved, restart_keeps_unsaved, restart_
 
 with multiprocessing.get_context("fork").Pool(6) as helpers:
     IS_CLIENT = "session" in status()
-    MAPS_APPENDERS = HAS_COHERENT_DIRECT_IO or not IS_CLIENT  # see docs/kernels.md
+    MAPS_APPENDERS = HAS_COHERENT_DIRECT_IO or not IS_CLIENT  # see docs/consistency.md
     for case in [globals()[name] for name in sys.argv[3:]] or CASES:
         print(case.__name__, flush=True)
         os.mkdir(os.path.join(MOUNT, case.__name__))
