@@ -24,9 +24,14 @@ B := build/$(VARIANT)
 OBJ := $(B)/obj
 LINT := build/lint/$(LINT_STATES)
 
-# build/deps.mk installs what is missing and says which libraries there are.
-ifneq ($(filter-out clean help stop uninstall format,$(or $(MAKECMDGOALS),all)),)
+# build/deps.mk says which libraries there are.  The goals that only build the programs install
+# nothing; the others first install the packages that are missing.
+PLAIN_GOALS := clean help stop uninstall format
+ifneq ($(filter-out $(PLAIN_GOALS),$(or $(MAKECMDGOALS),all)),)
 include build/deps.mk
+endif
+ifneq ($(DEPS),skip)
+SET_UP := $(if $(filter-out $(PLAIN_GOALS) all programs install build/%,$(MAKECMDGOALS)),build/deps.build)
 endif
 
 # --- flags
@@ -48,9 +53,9 @@ endif
 # asan and tsan are the variants of `make check`: there a warning is an error.
 WERROR ?= $(if $(filter asan tsan,$(VARIANT)),-Werror)
 STD := -std=c11 -D_GNU_SOURCE -D_FILE_OFFSET_BITS=64 -I. -pthread
-ALL_CFLAGS = $(STD) $(WARN) $(WERROR) $(OPT_$(VARIANT)) $(SAN_$(VARIANT)) $(PART_CFLAGS) $(CFLAGS)
+ALL_CFLAGS = $(STD) $(WARN) $(WERROR) $(OPT_$(VARIANT)) $(SAN_$(VARIANT)) $(PART_CFLAGS) $(CPPFLAGS) $(CFLAGS)
 LINK_FLAGS = $(SAN_$(VARIANT)) -pthread -Wl,--as-needed $(LDFLAGS)
-LIBS = $(SSL_LIBS) $(ZSTD_LIBS) -lisal $(LDLIBS)
+LIBS = $(SSL_LIBS) $(ZSTD_LIBS) $(ISAL_LIBS) $(LDLIBS)
 TOOL_LIBS = $(FUSE_LIBS) $(JSON_LIBS) $(HTTP_LIBS) $(EDIT_LIBS) $(CURL_LIBS) $(XML_LIBS) $(HTTP2_LIBS) $(PROTOBUF_LIBS)
 
 # --- what there is
@@ -106,7 +111,7 @@ ALL_SRC := $(wildcard engine/*/*/*.[ch] tools/*/*/*.[ch] fs/*.[ch] \
 .DELETE_ON_ERROR:
 .SECONDARY:
 
-all: programs ## build the programs (build/bin)
+all: programs ## build the programs (build/bin); installs nothing
 programs: $(PROG_FILES)
 ifeq ($(VARIANT),release)
 	@mkdir -p build/bin
@@ -114,8 +119,10 @@ ifeq ($(VARIANT),release)
 endif
 tests: programs $(TEST_PROGS) $(FUZZERS) $(SIM) $(MANUAL) $(LINEAR_KEY)
 
-build/deps.mk: tests/deps.sh
-	@sh tests/deps.sh $@
+build/deps.mk: tests/deps.sh $(SET_UP)
+	@sh tests/deps.sh flags $@
+build/deps.build: tests/deps.sh
+	@sh tests/deps.sh build
 
 # Changed flags rebuild everything.
 $(B)/flags: FORCE
@@ -277,7 +284,7 @@ tidy: $(call objs,$(filter-out tests/% %.h,$(ALL_SRC))) ## rules for includes, c
 
 # One stamp a file, so that lint runs in parallel and repeats only what changed.
 LINT_EXEMPT := $(shell grep ^t tests/lint-exempt.txt)
-SCRIPTS := .ci/run $(wildcard tests/*.sh tests/*/*.sh tests/*/*.py tests/mount/*/*.sh tests/mount/*/*.py tools/*.sh tools/*/*.sh tools/packaging/debian/p*) \
+SCRIPTS := .ci/run $(wildcard tests/*.sh tests/*/*.sh tests/*/*.py tests/mount/*/*.sh tests/mount/*/*.py tools/*.sh tools/*/*.sh debian/p*) \
 	$(wildcard tools/packaging/image/*.sh tools/packaging/helm/scripts/*.sh) tools/packaging/mount.veristore
 FILES ?= $(ALL_SRC) $(filter-out $(LINT_EXEMPT),$(SCRIPTS))
 # Without that commit, as in a shallow clone, the pattern % keeps every file.

@@ -1,8 +1,10 @@
 #!/bin/sh
 # Install the Debian packages that building and testing need.
 #
-#   deps.sh FILE    packages for building; writes FILE, the make fragment that
-#                   says which libraries there are (FILE is the stamp)
+#   deps.sh flags FILE
+#                   install nothing: name what the programs lack, or write FILE, the make
+#                   fragment that says which libraries there are
+#   deps.sh build   packages for building the programs and the tests
 #   deps.sh mount   packages for the mount tests, promtool and PostgreSQL
 #   deps.sh long    a browser and packaging tools, for the long tests
 #   deps.sh s3      an S3 server and clients, for make test-s3
@@ -25,12 +27,15 @@
 # DEPS=skip installs nothing: parts whose library is missing are left out.
 set -eu
 
-BUILD='gcc make pkg-config libfuse3-dev fuse3 libcmocka-dev libisal-dev libxxhash-dev
-	libssl-dev libjansson-dev libmicrohttpd-dev libedit-dev libzstd-dev
-	libcurl4-openssl-dev libexpat1-dev libnghttp2-dev libprotobuf-c-dev protobuf-c-compiler'
+# program:package, and make variable:pkg-config name:package
+TOOLS='cc:gcc pkg-config:pkg-config protoc-c:protobuf-c-compiler'
+LIBRARIES='FUSE:fuse3:libfuse3-dev ISAL:libisal:libisal-dev XXHASH:libxxhash:libxxhash-dev SSL:openssl:libssl-dev
+	JSON:jansson:libjansson-dev HTTP:libmicrohttpd:libmicrohttpd-dev EDIT:libedit:libedit-dev
+	ZSTD:libzstd:libzstd-dev CURL:libcurl:libcurl4-openssl-dev XML:expat:libexpat1-dev
+	HTTP2:libnghttp2:libnghttp2-dev PROTOBUF:libprotobuf-c:libprotobuf-c-dev'
 MOUNT='xfsprogs btrfs-progs faketime acl attr sqlite3 git openssl curl jq iproute2 zstd rsync e2fsprogs strace
 	python3 vim libcap2-bin systemd lmdb-utils libpq5 libxml2 procps python3-grpcio python3-protobuf'
-LONG='chromium dpkg-dev lintian rclone'
+LONG='chromium dpkg-dev debhelper lintian rclone'
 S3='radosgw ceph-mon ceph-osd rclone s3cmd rsync s3fs curl jq openssl iproute2 restic awscli python3-boto3'
 KUBERNETES='containerd runc containernetworking-plugins dnsmasq-base iproute2 openssl procps sqlite3 jq python3
 	python3-grpcio python3-protobuf'
@@ -94,16 +99,40 @@ need()
 	return 1
 }
 
+# Fail unless the programs can be built.
+check_build()
+{
+	lack=
+	for row in $TOOLS; do
+		command -v "${row%:*}" >/dev/null || lack="$lack ${row#*:}"
+	done
+	for row in $LIBRARIES; do
+		pc=${row#*:}
+		pkg-config --exists "${pc%:*}" 2>/dev/null || lack="$lack ${row##*:}"
+	done
+	[ -n "$lack" ] && [ "${DEPS:-}" != skip ] || return 0
+	cat >&2 <<-END
+		Packages are missing.  On Debian, \`make deps\` installs them, and so does this command:
+		  sudo apt-get install --no-install-recommends$lack
+	END
+	return 1
+}
+
 flags()
 {
-	for row in FUSE:fuse3 SSL:openssl JSON:jansson HTTP:libmicrohttpd EDIT:libedit ZSTD:libzstd \
-		CURL:libcurl XML:expat HTTP2:libnghttp2 PROTOBUF:libprotobuf-c; do
+	for row in $LIBRARIES; do
 		pc=${row#*:}
+		pc=${pc%:*}
 		if pkg-config --exists "$pc"; then
 			echo "${row%%:*}_CFLAGS := $(pkg-config --cflags "$pc")"
 			echo "${row%%:*}_LIBS := $(pkg-config --libs "$pc")"
 		fi
 	done
+}
+
+packages() # ROW...
+{
+	for row; do echo "${row##*:}"; done
 }
 
 # In Debian 12, promtool is part of a package that would start a server.
@@ -217,7 +246,7 @@ once()
 }
 
 # shellcheck disable=SC2086
-case ${1:?usage: deps.sh FILE|mount|long|s3|containers|chart|kubernetes|guest|root|arm64|kernel|libraries|deb|image|check} in
+case ${1:?usage: deps.sh flags|build|mount|long|s3|containers|chart|kubernetes|guest|root|arm64|kernel|libraries|deb|image|check} in
 mount)
 	once mount $MOUNT
 	fetch_promtool
@@ -251,14 +280,22 @@ kernel)
 		exit 1
 	}
 	;;
-libraries) printf '%s\n' $BUILD | grep -e '-dev$' | xargs ;;
-deb) once package dpkg-dev ;;
+libraries) packages $LIBRARIES libcmocka-dev | xargs ;;
+deb) once package dpkg-dev debhelper ;;
 image) once image busybox-static ca-certificates curl jq ;;
 check) once check $CHECK ;;
+build)
+	set=$(packages $TOOLS $LIBRARIES)
+	once build $set make fuse3 libcmocka-dev
+	;;
+flags)
+	check_build
+	mkdir -p "$(dirname "$2")"
+	flags >"$2.tmp"
+	mv "$2.tmp" "$2"
+	;;
 *)
-	need $BUILD
-	mkdir -p "$(dirname "$1")"
-	flags >"$1.tmp"
-	mv "$1.tmp" "$1"
+	echo "deps.sh: unknown set $1" >&2
+	exit 2
 	;;
 esac

@@ -5,7 +5,7 @@
 #   package_install    build $T/veristore_*.deb and install it; PATH then finds its programs
 
 [ "$(id -u)" = 0 ] || skip "installing a package needs root"
-command -v dpkg-shlibdeps >/dev/null || skip "no dpkg-dev here"
+need dpkg-buildpackage dh
 vs_unshare --net
 
 mkdir "$T/overlay"

@@ -1,6 +1,7 @@
 #!/bin/bash
 # tests/deps.sh lets sudo ask for a password at a terminal, and otherwise prints the command to run.
-# It waits for another apt.  Stand-ins play an ordinary user on a machine without any package.
+# It waits for another apt.  A plain make installs nothing.
+#  Stand-ins play an ordinary user on a machine without any package.
 . "$(dirname "$0")/../lib.sh"
 need script python3 apt-get
 
@@ -32,9 +33,23 @@ touch refuse
 deps 1 "$advice" script -qe /dev/null -c
 [ "$(wc -l <calls)" = 1 ] || fail "sudo asked again after it had refused"
 
-stand_in sudo "echo \"\$*\" >>calls"
+stand_in sudo "echo \"\$*\" >>$T/calls"
 deps 0 'installing: dpkg-dev' sh -c
 grep -q 'apt-get .* install .* dpkg-dev' calls || fail "sudo without a password was not used"
+
+# Only the goals that set the machine up run apt.
+mkdir source
+ln -s "$SRC"/{Makefile,tests,tools} source/
+stand_in pkg-config "[ \"\$2\" != libzstd ]"
+: >calls
+vs_expect 2 'install --no-install-recommends libzstd-dev' env -u MAKEFLAGS DEPS= PATH="$T/bin:$PATH" make -C source
+[ ! -s calls ] || fail "a plain make has run $(cat calls)"
+for goal in run test; do
+	rm -rf source/build
+	: >calls
+	vs_expect 2 'installing: ' env -u MAKEFLAGS DEPS= PATH="$T/bin:$PATH" make -C source $goal
+	grep -q 'apt-get .* install .* libzstd-dev' calls || fail "make $goal has installed nothing"
+done
 
 # The real apt-get updates an empty list of sources, in a directory whose lock somebody else holds.
 mkdir -p lists/partial none

@@ -38,7 +38,7 @@ echo kept >"$MNT/file"
 vs_unmount
 while IFS=: read -r page link; do
 	[ -e "${page%/*}/${link#](}" ] || fail "$page links to ${link#](}, which is not installed"
-done < <(grep -roE --include='*.md' '\]\([^):#]+' "$prefix/share/doc/veristore")
+done < <(grep -roE --include='*.md' '\]\([^)#]+' "$prefix/share/doc/veristore" | grep -v '](https://')
 make_built uninstall prefix="$prefix"
 [ -z "$(find "$prefix" ! -type d)" ] || fail "make uninstall left $(find "$prefix" ! -type d)"
 make_built install DESTDIR="$T/stage"

@@ -9,7 +9,7 @@ mkdir -p "$output"
 rm -rf "$output/root"
 # The Helm chart stores its certificates with curl.
 bash $here/root.sh "$output/root" "$build"/veristore{,-admin,-csi} /usr/bin/{fusermount3,curl}
-install -D -m 644 tools/packaging/debian/copyright "$output/root/usr/share/doc/veristore/copyright"
+install -D -m 644 debian/copyright "$output/root/usr/share/doc/veristore/copyright"
 install $here/veristore-s3.sh "$output/root/usr/bin/veristore-s3"
 mkdir "$output/root/data"
 CONFIG=$(<$here/config.json) bash $here/archive.sh "$name" "$output/root" >"$output/veristore.tar.new"
