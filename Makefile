@@ -92,7 +92,7 @@ FUZZERS := $(call progs,tests/fuzz/fuzz_*.c)
 COOP := $(SIM) $(addprefix $(B)/tests/,sim/test_coop sim/test_group_counters sim/test_fs_group \
 	sim/test_client_many sim/test_fs_append sim/test_fs_handover sim/test_fs_late_commit \
 	sim/test_fs_scenario sim/test_fs_named sim/test_fs_queue sim/test_tools_runbook \
-	sim/test_fs_stale_locks sim/test_fs_session_end sim/test_fs_overwrite) \
+	sim/test_fs_stale_locks sim/test_fs_session_end sim/test_fs_overwrite sim/test_tools_queues) \
 	$(call progs,tests/sim/test_node*.c tests/sim/test_store_*.c tests/sim/test_fs_client*.c)
 COOP_CALLS := $(addprefix pthread_,create join self mutex_init mutex_destroy mutex_lock mutex_unlock \
 	rwlock_init rwlock_destroy rwlock_rdlock rwlock_wrlock rwlock_unlock cond_init \

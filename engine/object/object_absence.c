@@ -577,7 +577,7 @@ enum vs_err absence_tend(struct keyspace *ks, struct absence *a, bool is_space_s
 
 struct writes {
 	struct keyspace *ks;
-	uint64_t volume;
+	uint64_t session, volume;
 	enum session_writes found;
 };
 
@@ -602,14 +602,32 @@ static enum vs_err note_writes(void *arg, struct bytes key, struct bytes value)
 	return VS_ERR_END;
 }
 
+static enum vs_err note_delegation(void *arg, struct bytes key, struct bytes value)
+{
+	struct writes *w = arg;
+	uint64_t volume = 0;
+	enum vs_err err;
+
+	(void)value;
+	if (key.len != DELEGATION_KEY_LEN || get_be64((const uint8_t *)key.p + 9) != w->session)
+		return VS_OK;
+	err = w->volume ? volume_of(w->ks, key_id(key), &volume) : VS_OK;
+	if (err || volume != w->volume)
+		return err;
+	w->found = SESSION_WRITES_FILES;
+	return VS_ERR_END;
+}
+
 enum vs_err absence_find_writes(struct keyspace *ks, uint64_t session, uint64_t volume,
 				enum session_writes *out)
 {
-	struct writes w = {ks, volume, SESSION_WRITES_NOTHING};
+	struct writes w = {ks, session, volume, SESSION_WRITES_NOTHING};
 	enum vs_err err = keyspace_walk_id(ks, KEY_PENDING, session, note_writes, &w);
 
 	if (!err)
 		err = keyspace_walk_id(ks, KEY_LOCK_HOLDER, session, note_writes, &w);
+	if (!err && w.found == SESSION_WRITES_NOTHING)
+		err = keyspace_walk_kind(ks, KEY_LEASE, note_delegation, &w);
 	*out = w.found;
 	return err;
 }

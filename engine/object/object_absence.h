@@ -79,7 +79,7 @@ enum vs_err VS_MUST_USE absence_return(struct keyspace *ks, struct absence *a, u
 /* What the log shows of a session's uncommitted bytes, whether it is absent or not. */
 enum session_writes {
 	SESSION_WRITES_NOTHING,
-	SESSION_WRITES_FILES,    /* it has pending files or owner records */
+	SESSION_WRITES_FILES,    /* it has pending files, owner records or delegations */
 	SESSION_WRITES_MAPPINGS, /* it has the lock for a mapping, and perhaps those too */
 };
 /* Only in `volume`, unless that is 0. */

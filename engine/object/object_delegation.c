@@ -55,6 +55,38 @@ void delegation_txn_set(struct txn *t, uint64_t id, uint64_t session, bool holds
 		txn_del(t, &k);
 }
 
+struct holder_search {
+	uint64_t first, found;
+};
+
+static bool note_holder(void *arg, struct bytes key, struct bytes value)
+{
+	struct holder_search *s = arg;
+	const uint64_t session = holder_of(key);
+
+	(void)value;
+	if (session && session >= s->first && (!s->found || session < s->found))
+		s->found = session;
+	return s->found != s->first;
+}
+
+enum vs_err delegation_next_holder(struct keyspace *ks, uint64_t first,
+				   struct delegation_holder *out)
+{
+	struct holder_search s = {.first = first ? first : 1};
+	uint8_t number[8] = {0};
+	struct key k;
+	enum vs_err err;
+
+	key_kind(&k, KEY_LEASE);
+	err = keyspace_scan(ks, &k, &k, note_holder, &s);
+	key_u64(&k, KEY_LEASE, s.found);
+	if (!err && s.found)
+		err = keyspace_get(ks, &k, number, sizeof number, &(size_t){0});
+	*out = (struct delegation_holder){s.found, get_le64(number)};
+	return err == VS_ERR_NOENT ? VS_OK : err;
+}
+
 /* --- other sessions' transactions --- */
 
 static enum vs_err VS_MUST_USE require_one(struct keyspace *ks, struct txn *out, uint64_t proposer,

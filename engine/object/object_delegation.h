@@ -29,6 +29,15 @@ enum vs_err VS_MUST_USE delegation_find(struct keyspace *ks, uint64_t id, uint64
 /* Add the put or the removal of a delegation. */
 void delegation_txn_set(struct txn *t, uint64_t id, uint64_t session, bool holds);
 
+struct delegation_holder {
+	uint64_t session; /* 0: there is none */
+	uint64_t batch;   /* the number of its last stored batch, or 0 */
+};
+
+/* The lowest session from `first` on that has a delegation.  It reads all delegations. */
+enum vs_err VS_MUST_USE delegation_next_holder(struct keyspace *ks, uint64_t first,
+					       struct delegation_holder *out);
+
 struct delegation_conflict {
 	uint64_t id, holder;
 };

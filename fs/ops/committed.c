@@ -1,5 +1,6 @@
 /* committed: names and attributes as the records have them, in the order of names. */
 #include "fs/ops/ops.h"
+#include "fs/record/delegation.h"
 
 struct files_attr vfs_files_attr(const struct vfs_attr *a)
 {
@@ -31,7 +32,7 @@ enum vs_err vfs_stat_committed(struct fs *fs, uint64_t id, struct vfs_attr *out)
 {
 	struct object_raw raw;
 	struct object o;
-	const enum vs_err err = object_get(fs->keys, id, &raw, &o);
+	const enum vs_err err = record_get(fs, id, &raw, &o);
 
 	if (err || o.session || object_is_unfilled(&o))
 		return err ? err : VS_ERR_NOENT;
@@ -46,7 +47,7 @@ enum vs_err vfs_find(struct fs *fs, uint64_t dir, struct bytes name, struct vfs_
 	enum vs_err err;
 
 	/* A record that is gone may have been replaced since the entry was read. */
-	while (!(err = object_lookup(fs->keys, dir, name, &e)) && e.object != missing) {
+	while (!(err = record_lookup(fs, dir, name, &e)) && e.object != missing) {
 		err = vfs_stat_committed(fs, e.object, out);
 		if (err != VS_ERR_NOENT)
 			return err;
@@ -88,7 +89,9 @@ enum vs_err vfs_next_name(struct fs *fs, uint64_t dir, struct bytes from, struct
 		from.len = KEY_NAME_MAX + 1;
 	key_u64(&prefix, KEY_ENTRY, dir);
 	key_u64_name(&first, KEY_ENTRY, dir, from);
-	err = keyspace_scan(fs->keys, &prefix, &first, take_name, &next);
+	err = delegation_recall(fs, dir);
+	if (!err)
+		err = keyspace_scan(fs->keys, &prefix, &first, take_name, &next);
 	if (err || next.err)
 		return err ? err : next.err;
 	*out = next.name;

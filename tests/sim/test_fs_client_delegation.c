@@ -5,225 +5,13 @@
  *
  * test-suite: long, ci
  */
-#include "engine/object/object_delegation.h"
-#include "engine/repair/object_check.h"
 #include "engine/snapshot/snapshots.h"
+#include "fs/api/files.h"
 #include "fs/coherence/rollcall.h"
 #include "fs/snapshot/restore.h"
-#include "tests/sim/tenant.h"
+#include "tests/sim/holder.h"
 
-enum { FIRST_MODE = 0644, QUEUED_MODE = 0600, LATER_MODE = 0640, OWNER = 7, MTIME_NS = 12345 };
-enum { AWAY_MS = SESSION_MS + 10000, PAUSE_MS = AWAY_MS + 10000, FILE_LEN = 5000 };
-enum variant { CLIENT = 0, CONFINED = 1, MEMBER = 2, FSYNC = 4 };
-
-static struct tenant t;
-static struct group *const g = &t.g;
-static uint32_t holder, dirs;
-static bool queues_all; /* durability=fsync */
-static uint64_t dir, file;
-static struct vfs_handle *handle;
-
-static int set_up(void **state)
-{
-	const enum variant variant = *(const enum variant *)*state;
-
-	begin(g);
-	holder = variant & MEMBER ? g->member : A;
-	queues_all = variant & FSYNC;
-	dirs = 0;
-	t.store = replica_store(mesh_replica(g->m, 1));
-	t.keys = replica_keyspace(mesh_replica(g->m, 1));
-	add_volume(&t, "own", &t.own);
-	t.own.limit = (struct volume_usage){.bytes = 1u << 30, .files = 1u << 20};
-	OK(volume_resize(t.keys, &t.own));
-	mesh_stop(g->m, holder);
-	if (variant & CONFINED)
-		mesh_confine_client(g->m, A, volume_tag(t.own.id, t.own.created_ns));
-	g->durability = queues_all ? FS_DURABILITY_FSYNC : FS_DURABILITY_CLOSE;
-	mesh_start(g->m, holder);
-	OK(vfs_fresh(g->fs[holder]));
-	pass_ms(2000);
-	g->c.of_program = true;
-	return 0;
-}
-
-static void say(void *arg, const char *text)
-{
-	(void)arg;
-	fail_msg("%s", text);
-}
-
-static int tear_down(void **state)
-{
-	(void)state;
-	OK(vfs_fresh(g->fs[g->other]));
-	OK(object_check(replica_store(mesh_replica(g->m, g->other)),
-			&(struct object_check_config){.say = say},
-			&(struct object_check_result){0}));
-	mesh_free(g->m);
-	return 0;
-}
-
-/* --- the holder --- */
-
-static enum vs_err set(uint32_t id, struct vfs_setattr s)
-{
-	OK(cache_fresh(g->fs[id], file, 0, NULL));
-	return vfs_setattr(g->fs[id], &g->c, file, &s, &(struct vfs_attr){0});
-}
-
-static enum vs_err set_mode(uint32_t id, uint32_t mode)
-{
-	return set(id, (struct vfs_setattr){.set = VFS_SET_MODE, .mode = mode});
-}
-
-static enum vs_err make_in_dir(uint32_t id, const char *name)
-{
-	OK(cache_fresh(g->fs[id], dir, 0, NULL));
-	return vfs_make(g->fs[id], &g->c, dir, bytes_text(name), S_IFDIR | 0755, 0,
-			&(struct vfs_attr){0});
-}
-
-/* A directory that was recalled is not delegated again soon. */
-static void new_dir(void)
-{
-	struct vfs_attr a = {0};
-	char name[16];
-
-	snprintf(name, sizeof name, "d%u", dirs++);
-	OK(vfs_fresh(g->fs[holder]));
-	OK(vfs_make(g->fs[holder], &(struct vfs_call){0}, t.own.id, bytes_text(name),
-		    S_IFDIR | 0755, 0, &a));
-	dir = a.id;
-}
-
-static void create(const char *name, uint32_t flags)
-{
-	struct vfs_attr a = {0};
-
-	OK(vfs_create(g->fs[holder], &g->c, dir, bytes_text(name), FIRST_MODE,
-		      VFS_OPEN_WRITE | flags, &handle, &a));
-	file = a.id;
-}
-
-/* Make "done" and "sub", and leave "f" open.  "f" is queued, and with durability=fsync all are. */
-static void fill(void)
-{
-	struct fs *fs = g->fs[holder];
-
-	burst(g, holder, dir);
-	g->c.index = 0;
-	(void)write_file(g, holder, dir, "draft", FILE_LEN);
-	OK(vfs_rename(fs, &g->c, dir, bytes_text("draft"), dir, bytes_text("done"), 0));
-	OK(make_in_dir(holder, "sub"));
-	assert_int_equal(g->c.index == 0, queues_all);
-	g->c.index = 0;
-	create("f", VFS_OPEN_EXCL);
-	OK(vfs_write(fs, &g->c, handle, 0, "x", 1, false));
-	OK(set(holder, (struct vfs_setattr){.set = VFS_SET_MTIME, .mtime_ns = MTIME_NS}));
-	OK(set(holder, (struct vfs_setattr){.set = VFS_SET_UID, .uid = OWNER}));
-	OK(set_mode(holder, QUEUED_MODE));
-	OK(vfs_setxattr(fs, &g->c, file, bytes_text("user.a"), bytes_text("b"), 0));
-	assert_int_equal(g->c.index, 0);
-}
-
-static void queue(void)
-{
-	new_dir();
-	fill();
-}
-
-static enum vs_err finish(void)
-{
-	const enum vs_err err = vfs_flush(g->fs[holder], &g->c, handle);
-
-	vfs_release(g->fs[holder], handle);
-	return err;
-}
-
-static void kill_mount(uint32_t id)
-{
-	mesh_cut(g->m, id, true);
-	mesh_kill(g->m, id, ENV_MEM_LOSE);
-}
-
-static void restart_mount(uint32_t id)
-{
-	mesh_cut(g->m, id, false);
-	mesh_start(g->m, id);
-	pass_ms(3000);
-	if (mesh_wants_renewal(g->m, id))
-		mesh_renew(g->m, id);
-}
-
-/* --- the others --- */
-
-static bool exists(uint32_t id, const char *name)
-{
-	const enum vs_err err = look_up(g, id, dir, name, &(struct vfs_attr){0});
-
-	if (err)
-		assert_int_equal(err, VS_ERR_NOENT);
-	return !err;
-}
-
-/* The byte that fills the file. */
-static char letter_of(uint32_t id, const char *name, size_t len)
-{
-	static char data[FILE_LEN + 1];
-	struct vfs_handle *h;
-	struct vfs_attr a = {0};
-	size_t got;
-
-	OK(look_up(g, id, dir, name, &a));
-	h = open_file(g, id, a.id, VFS_OPEN_NOATIME);
-	OK(vfs_read(g->fs[id], h, 0, data, sizeof data, &got));
-	vfs_release(g->fs[id], h);
-	assert_int_equal(got, len);
-	assert_memory_equal(data, data + 1, len - 1);
-	return data[0];
-}
-
-static void see_by_lookup(uint32_t id)
-{
-	struct vfs_attr a = {0};
-
-	OK(look_up(g, id, dir, "f", &a));
-	assert_int_equal(a.mode, S_IFREG | QUEUED_MODE);
-	assert_int_equal(a.uid, OWNER);
-}
-
-static bool count_entry(void *count, const struct vfs_dirent *d)
-{
-	(void)d;
-	++*(uint32_t *)count;
-	return true;
-}
-
-static void see_by_listing(uint32_t id)
-{
-	uint32_t count = 0;
-
-	OK(cache_fresh(g->fs[id], dir, 0, NULL));
-	OK(vfs_readdir(g->fs[id], dir, 2, NULL, false, count_entry, &count));
-	assert_int_equal(count, 3);
-}
-
-static void see_by_getattr(uint32_t id)
-{
-	struct vfs_attr a = {0};
-
-	OK(cache_fresh(g->fs[id], dir, 0, NULL));
-	OK(vfs_getattr(g->fs[id], dir, &a));
-	assert_int_equal(a.size, 3);
-	assert_int_equal(a.nlink, 3);
-}
-
-static void see_by_reading(uint32_t id)
-{
-	assert_int_equal(letter_of(id, "done", FILE_LEN), 'd');
-	assert_false(exists(id, "draft"));
-}
+/* --- sharing --- */
 
 /* The other mount has the file's id already. */
 static void see_by_xattr(uint32_t id)
@@ -251,55 +39,40 @@ static void see_by_creating(uint32_t id)
 			 VS_ERR_EXIST);
 }
 
-static void expect_complete(uint32_t mode)
+/* The S3 endpoint's calls. */
+static void see_by_finding(uint32_t id)
 {
-	struct vfs_attr a = {0};
+	struct files_attr a;
 
-	OK(look_up(g, B, dir, "f", &a));
-	assert_int_equal(a.mode, S_IFREG | mode);
-	assert_int_equal(a.mtime_ns, MTIME_NS);
-	assert_int_equal(letter_of(B, "f", 1), 'x');
-	see_by_reading(B);
-	see_by_getattr(B);
+	OK(files_catch_up(g->fs[id]));
+	OK(files_find(g->fs[id], dir, bytes_text("done"), &a));
+	assert_int_equal(a.size, FILE_LEN);
 }
 
-/* On a member, without any recall. */
-static struct keyspace *stored_keys(void)
+static void see_by_next_name(uint32_t id)
 {
-	OK(vfs_fresh(g->fs[g->other]));
-	return replica_keyspace(mesh_replica(g->m, g->other));
+	struct vfs_name name;
+
+	OK(files_catch_up(g->fs[id]));
+	OK(files_next_name(g->fs[id], dir, bytes_text("e"), &name));
+	assert_int_equal(name.id, file);
 }
 
-struct key_count {
-	uint64_t session;
-	uint32_t delegations, numbers;
-};
-
-static enum vs_err count_key(void *arg, struct bytes key, struct bytes value)
+static void see_by_stat(uint32_t id)
 {
-	struct key_count *c = arg;
+	struct files_attr a;
 
-	(void)value;
-	if (key.len > 8 && get_be64((const uint8_t *)key.p + key.len - 8) == c->session)
-		++*(key.len == DELEGATION_KEY_LEN ? &c->delegations : &c->numbers);
-	return VS_OK;
+	OK(files_catch_up(g->fs[id]));
+	OK(files_stat(g->fs[id], dir, &a));
+	assert_int_equal(a.size, 3);
 }
-
-static struct key_count keys_of(uint64_t session)
-{
-	struct key_count c = {.session = session};
-
-	OK(keyspace_walk_kind(stored_keys(), KEY_LEASE, count_key, &c));
-	return c;
-}
-
-/* --- sharing --- */
 
 static void other_mounts_see_the_queue_at_once(void **state)
 {
-	static void (*const ways[])(uint32_t id) = {see_by_lookup,  see_by_listing,
-						    see_by_getattr, see_by_reading,
-						    see_by_xattr,   see_by_creating};
+	static void (*const ways[])(
+		uint32_t id) = {see_by_lookup,  see_by_listing,   see_by_getattr,
+				see_by_reading, see_by_xattr,     see_by_creating,
+				see_by_finding, see_by_next_name, see_by_stat};
 
 	(void)state;
 	for (uint32_t n = 0; n < 2 * sizeof ways / sizeof *ways; n++) {
@@ -415,6 +188,22 @@ static void a_snapshot_has_the_queue(void **state)
 	OK(finish());
 }
 
+static void a_snapshot_waits_for_a_stalled_holder(void **state)
+{
+	struct replica *r = mesh_replica(g->m, g->other);
+	struct keyspace *view;
+
+	(void)state;
+	new_dir();
+	burst(g, holder, dir);
+	OK(delegation_flush(g->fs[holder]));
+	OK(make_in_dir(holder, "last"));
+	coop_pause(holder, 4000 * MS);
+	OK(replica_snapshot_open(r, take_snapshot(), &view));
+	OK(object_lookup(view, dir, bytes_text("last"), &(struct object_entry){0}));
+	replica_snapshot_close(r, view);
+}
+
 static void a_restore_replaces_the_queue_too(void **state)
 {
 	struct restore_result result;
@@ -519,125 +308,6 @@ static void a_dead_holder_leaves_a_prefix(void **state)
 		if (*name < last || *name > last + 1 || !queues_all)
 			assert_int_equal(exists(B, name), *name <= last);
 	OK(make_in_dir(B, "later"));
-}
-
-static void leave(void)
-{
-	coop_pause(holder, PAUSE_MS * MS);
-	pass_ms(AWAY_MS);
-	assert_int_equal(keys_of(g->fs[holder]->session).delegations, 0);
-}
-
-static void come_back(void)
-{
-	pass_ms(PAUSE_MS - AWAY_MS + 5000);
-	OK(vfs_fresh(g->fs[holder]));
-}
-
-static void absence_alone_loses_nothing(void **state)
-{
-	(void)state;
-	queue();
-	leave();
-	assert_false(exists(B, "f"));
-	come_back();
-	see_by_lookup(B);
-	OK(finish());
-	expect_complete(QUEUED_MODE);
-}
-
-static void another_name_during_the_absence_loses_nothing(void **state)
-{
-	(void)state;
-	queue();
-	leave();
-	OK(make_in_dir(B, "other"));
-	come_back();
-	OK(finish());
-	see_by_lookup(B);
-	see_by_reading(B);
-	assert_true(exists(holder, "other"));
-}
-
-static void absence_keeps_what_is_queued_for_a_stored_pending_file(void **state)
-{
-	(void)state;
-	for (uint32_t n = 0; n < 4; n++) {
-		struct vfs_attr a = {0};
-
-		new_dir();
-		burst(g, holder, dir);
-		create("f", n % 2 ? VFS_OPEN_EXCL : 0);
-		OK(vfs_write(g->fs[holder], &g->c, handle, 0, "x", 1, false));
-		OK(delegation_flush(g->fs[holder]));
-		OK(set_mode(holder, QUEUED_MODE));
-		if (n < 2)
-			OK(finish());
-		leave();
-		come_back();
-		if (n >= 2)
-			OK(finish());
-		assert_int_equal(letter_of(B, "f", 1), 'x');
-		OK(look_up(g, B, dir, "f", &a));
-		assert_int_equal(a.mode, S_IFREG | QUEUED_MODE);
-	}
-}
-
-static void absence_keeps_the_queued_commit_of_an_owner(void **state)
-{
-	(void)state;
-	new_dir();
-	burst(g, holder, dir);
-	handle = open_file(g, holder, write_file(g, holder, dir, "f", 1), VFS_OPEN_WRITE);
-	OK(vfs_write(g->fs[holder], &g->c, handle, 0, "yy", 2, false));
-	OK(delegation_flush(g->fs[holder]));
-	OK(finish());
-	leave();
-	assert_int_equal(letter_of(B, "f", queues_all ? 1 : 2), queues_all ? 'f' : 'y');
-	come_back();
-	OK(fs_sync(g->fs[holder]));
-	assert_int_equal(letter_of(B, "f", 2), 'y');
-}
-
-/* The first batch commits the file and has no answer, and the second one changes it again. */
-static void absence_keeps_two_batches(void **state)
-{
-	struct vfs_attr a = {0};
-
-	(void)state;
-	queue();
-	OK(delegation_flush(g->fs[holder]));
-	OK(finish());
-	mesh_cut(g->m, holder, true);
-	usleep(20000);
-	OK(set_mode(holder, LATER_MODE));
-	leave();
-	mesh_cut(g->m, holder, false);
-	come_back();
-	OK(fs_sync(g->fs[holder]));
-	OK(look_up(g, B, dir, "f", &a));
-	assert_int_equal(a.mode, S_IFREG | LATER_MODE);
-}
-
-static void a_conflict_during_the_absence_loses_the_queue_and_stops_changes(void **state)
-{
-	struct fs_stats stats;
-	uint64_t theirs;
-
-	(void)state;
-	queue();
-	leave();
-	theirs = write_file(g, B, dir, "f", FILE_LEN);
-	come_back();
-	assert_int_equal(letter_of(holder, "f", FILE_LEN), 'f');
-	assert_int_equal(make_in_dir(holder, "refused"), VS_ERR_LOST);
-	fs_local_stats(g->fs[holder], &stats);
-	assert_true(stats.has_lost_queue);
-	assert_int_equal(finish(), VS_ERR_LOST);
-	assert_int_equal(make_in_dir(holder, "later"), queues_all ? VS_ERR_LOST : VS_OK);
-	assert_int_equal(exists(B, "done"), !queues_all);
-	assert_int_not_equal(theirs, file);
-	assert_int_equal(letter_of(B, "f", FILE_LEN), 'f');
 }
 
 /* --- the end of a session --- */
@@ -852,11 +522,6 @@ static void a_queue_waits_for_space(void **state)
 	expect_complete(QUEUED_MODE);
 }
 
-#define ON(test, how) \
-	((struct CMUnitTest){#test " " #how, test, set_up, tear_down, &(enum variant){how}})
-#define BOTH_WAYS(test, where) ON(test, where), ON(test, where | FSYNC)
-#define ON_ALL(test) BOTH_WAYS(test, CLIENT), BOTH_WAYS(test, CONFINED), BOTH_WAYS(test, MEMBER)
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -867,17 +532,12 @@ int main(void)
 		ON_ALL(other_changes_of_the_holder_follow_the_queue),
 		ON_ALL(unused_delegations_go_back),
 		ON_ALL(a_snapshot_has_the_queue),
+		ON(a_snapshot_waits_for_a_stalled_holder, CLIENT | FSYNC),
 		ON_ALL(a_restore_replaces_the_queue_too),
 		ON_ALL(a_stalled_holder_is_waited_for),
 		BOTH_WAYS(the_queue_outlasts_a_power_loss_of_all_members, CLIENT),
 		ON_ALL(a_batch_in_flight_takes_effect_once),
 		ON_ALL(a_dead_holder_leaves_a_prefix),
-		ON_ALL(absence_alone_loses_nothing),
-		ON_ALL(another_name_during_the_absence_loses_nothing),
-		ON_ALL(absence_keeps_what_is_queued_for_a_stored_pending_file),
-		ON_ALL(absence_keeps_the_queued_commit_of_an_owner),
-		ON(absence_keeps_two_batches, CLIENT | FSYNC),
-		ON_ALL(a_conflict_during_the_absence_loses_the_queue_and_stops_changes),
 		BOTH_WAYS(an_unmount_stores_the_queue_and_leaves_no_keys, CLIENT),
 		BOTH_WAYS(an_unmount_stores_the_queue_and_leaves_no_keys, CONFINED),
 		ON_ALL(a_restart_or_an_eviction_leaves_no_keys),

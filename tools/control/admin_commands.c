@@ -186,6 +186,8 @@ enum vs_err admin_commands_await_state(void *arg, enum admin_needs needs, bool *
 		if (*stale)
 			return VS_OK;
 		err = replica_barrier(c->replica);
+		if (!err && needs == ADMIN_QUEUED_STATE)
+			return serve_await_queues(c->replica);
 		/* Only a node that is closing its store gives up well before the timeout. */
 		if (err != VS_ERR_NO_QUORUM ||
 		    opstats_now_ns() - start_ns >= c->config->cluster.timeout_s * NS_PER_S / 2)
@@ -255,6 +257,7 @@ static bool has_no_changes(struct bytes request)
 #define UNLOGGED .is_unlogged = true
 #define MONITORED .is_monitored = true
 #define ROUTINE .is_routine = true
+#define QUEUED .needs = ADMIN_QUEUED_STATE
 
 /* clang-format off: one line a command */
 const struct admin_command vs_admin_commands[] = {
@@ -270,19 +273,19 @@ const struct admin_command vs_admin_commands[] = {
 	{"snapshot_delete", ADMIN, .run = serve_snapshot_delete, .lengthy = true, .changes = true},
 	{"snapshot_restore", ADMIN, .run = serve_snapshot_restore, .lengthy = true,
 	 .changes = true},
-	{"snapshot_plan", ADMIN, UNLOGGED, .run = serve_snapshot_plan, .lengthy = true},
+	{"snapshot_plan", ADMIN, UNLOGGED, QUEUED, .run = serve_snapshot_plan, .lengthy = true},
 	{"volume_inherit", .run = serve_volume_inherit, .changes = true},
-	{"replace", .run = serve_replace, .lengthy = true, .changes = true},
+	{"replace", QUEUED, .run = serve_replace, .lengthy = true, .changes = true},
 	{"snapshot_schedule", ADMIN, .run = serve_snapshot_schedule, .lengthy = true,
 	 .is_query = sets_no_schedule},
 	{"snapshot_list", ADMIN, UNLOGGED, MONITORED, .stream = serve_snapshot_list},
-	{"snapshot_diff", ADMIN, UNLOGGED, .stream = serve_snapshot_diff},
-	{"volume_create", PROVISIONER, .run = serve_volume_create, .lengthy = true, .changes = true,
-	 .raise_role = raise_for_path},
-	{"volume_resize", PROVISIONER, .run = serve_volume_resize, .lengthy = true,
+	{"snapshot_diff", ADMIN, UNLOGGED, QUEUED, .stream = serve_snapshot_diff},
+	{"volume_create", PROVISIONER, QUEUED, .run = serve_volume_create, .lengthy = true,
+	 .changes = true, .raise_role = raise_for_path},
+	{"volume_resize", PROVISIONER, QUEUED, .run = serve_volume_resize, .lengthy = true,
 	 .changes = true},
-	{"volume_delete", PROVISIONER, .run = serve_volume_delete, .lengthy = true, .changes = true,
-	 .raise_role = raise_for_locks},
+	{"volume_delete", PROVISIONER, QUEUED, .run = serve_volume_delete, .lengthy = true,
+	 .changes = true, .raise_role = raise_for_locks},
 	{"capacity", PROVISIONER, UNLOGGED, MONITORED, .run = serve_capacity,
 	 .needs = ADMIN_NO_STATE},
 	{"volume_list", PROVISIONER, UNLOGGED, MONITORED, .stream = serve_volume_list,
@@ -293,16 +296,17 @@ const struct admin_command vs_admin_commands[] = {
 	 .changes = true},
 	{"volume_snapshot_restore", ADMIN, .run = serve_snapshot_restore, .lengthy = true,
 	 .changes = true},
-	{"volume_snapshot_plan", ADMIN, UNLOGGED, .run = serve_snapshot_plan, .lengthy = true},
+	{"volume_snapshot_plan", ADMIN, UNLOGGED, QUEUED, .run = serve_snapshot_plan,
+	 .lengthy = true},
 	{"volume_snapshot_schedule", PROVISIONER, .run = serve_snapshot_schedule, .lengthy = true,
 	 .is_query = sets_no_schedule},
 	{"volume_snapshot_list", PROVISIONER, UNLOGGED, MONITORED, .stream = serve_snapshot_list},
-	{"volume_snapshot_diff", ADMIN, UNLOGGED, .stream = serve_snapshot_diff},
+	{"volume_snapshot_diff", ADMIN, UNLOGGED, QUEUED, .stream = serve_snapshot_diff},
 	{"tier_status", ADMIN, UNLOGGED, MONITORED, .run = serve_tier_status, .lengthy = true,
 	 .needs = ADMIN_KNOWN_STATE},
-	{"tier_flush", ADMIN, ROUTINE, .run = serve_tier_flush, .lengthy = true},
-	{"tier_warm", ADMIN, ROUTINE, .run = serve_tier_warm, .lengthy = true},
-	{"tier_evict", ADMIN, ROUTINE, .run = serve_tier_evict, .lengthy = true},
+	{"tier_flush", ADMIN, ROUTINE, QUEUED, .run = serve_tier_flush, .lengthy = true},
+	{"tier_warm", ADMIN, ROUTINE, QUEUED, .run = serve_tier_warm, .lengthy = true},
+	{"tier_evict", ADMIN, ROUTINE, QUEUED, .run = serve_tier_evict, .lengthy = true},
 	{"tier_detach", ADMIN, .run = serve_tier_detach, .lengthy = true, .changes = true},
 	{"tier_take_over", ADMIN, .run = serve_tier_take_over, .lengthy = true, .changes = true},
 	{"tier_backup", ADMIN, ROUTINE, .run = serve_tier_backup, .lengthy = true, .changes = true},

@@ -54,10 +54,11 @@ enum vs_err VS_MUST_USE admin_stream_receive(struct admin_stream *s, struct admi
 /* At most ADMIN_PAYLOAD_MAX bytes; likewise. */
 enum vs_err VS_MUST_USE admin_stream_send(struct admin_stream *s, struct bytes data);
 
-/* What a command needs of the replicated state.  The strictest is the default. */
+/* What a command needs of the replicated state.  The first is the default. */
 enum admin_needs {
 	ADMIN_CURRENT_STATE, /* all that was acknowledged on any node */
-	ADMIN_KNOWN_STATE,   /* the same, or without a majority what a complete store has */
+	ADMIN_QUEUED_STATE,  /* and what mounts have queued, as it reads files without a recall */
+	ADMIN_KNOWN_STATE,   /* the first, or without a majority what a complete store has */
 	ADMIN_NO_STATE,      /* it concerns the process, or the node's membership */
 };
 

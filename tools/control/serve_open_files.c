@@ -1,6 +1,14 @@
 #include "tools/control/serve_open_files.h"
 
+#include "engine/object/object_delegation.h"
+#include "fs/record/delegation.h"
+
 #include <stdio.h>
+
+#define QUEUE_BATCHES 2u /* one in flight, and one that fills */
+#define QUEUE_POLL_MS 5u
+/* A holder that stores no further batch gives its delegations back in half this time. */
+#define QUEUE_WAIT_NS (2 * DELEGATION_UNUSED_MS * UINT64_C(1000000))
 
 static enum vs_err explain(enum vs_err err, const char *culprit, const char *silence, char *why)
 {
@@ -39,4 +47,25 @@ enum vs_err serve_save_open_files(struct fs *fs, uint64_t volume, char *why)
 		"does not answer, and may have unsaved stores to a mapped file; try again when "
 		"it is back, or has been away for 30 seconds",
 		why);
+}
+
+enum vs_err serve_await_queues(struct replica *r)
+{
+	const uint64_t end_ns = replica_mono_ns(r) + QUEUE_WAIT_NS;
+	struct keyspace *keys = replica_keyspace(r);
+	struct delegation_holder first = {0}, now;
+	enum vs_err err;
+
+	while (!(err = delegation_next_holder(keys, first.session, &now)) && now.session &&
+	       replica_mono_ns(r) < end_ns) {
+		if (now.session != first.session || !first.batch)
+			first = now;
+		if (now.batch < first.batch + QUEUE_BATCHES)
+			fs_sleep(QUEUE_POLL_MS);
+		else if (now.session == UINT64_MAX)
+			break;
+		else
+			first = (struct delegation_holder){.session = now.session + 1};
+	}
+	return err;
 }

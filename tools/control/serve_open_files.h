@@ -13,5 +13,10 @@ enum vs_err serve_sync(void *arg, struct bytes request, const struct vs_progress
 		       struct writer *w, char *why);
 /* fs_save_mounts, with a message in why. */
 enum vs_err VS_MUST_USE serve_save_open_files(struct fs *fs, uint64_t volume, char *why);
+/*
+ * Wait until this member has all that mounts have queued (fs/record/queue.h).  Nothing is recalled,
+ * so monitoring slows no mount down.  A silent holder is passed over.  Errors of a read.
+ */
+enum vs_err VS_MUST_USE serve_await_queues(struct replica *r);
 
 #endif

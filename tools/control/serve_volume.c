@@ -9,6 +9,7 @@
 #include "fs/ops/volume_use.h"
 #include "fs/snapshot/restore.h"
 #include "tools/common/human.h"
+#include "tools/control/serve_open_files.h"
 #include "tools/control/serve_owner.h"
 #include "tools/control/serve_snapshot.h"
 #include "tools/control/volume_clone.h"
@@ -532,6 +533,8 @@ enum vs_err serve_volume_list(void *arg, struct bytes request, struct admin_stre
 
 	(void)w;
 	(void)why;
+	if (!err && replica_has_leader(c->replica))
+		err = serve_await_queues(c->replica);
 	if (!err)
 		err = volume_each(l.keys, send_row, &l);
 	snapshot_space_free(l.space);
