@@ -1,6 +1,7 @@
 #include "consensus/net/socket_relay.h"
 
 #include "engine/base/assert.h"
+#include "engine/base/clock.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -8,7 +9,7 @@
 #include <time.h>
 
 /* Closing a TCP socket with unread input resets it, which can destroy what was sent last. */
-#define LINGER_S 5
+#define LINGER_MS 5000u
 #define RECORD_BYTES 16384u /* the most that one TLS record holds */
 
 struct flow {
@@ -79,31 +80,23 @@ static struct pollfd interest(int fd, bool reads, bool writes)
 			       .events = (short)((reads ? POLLIN : 0) | (writes ? POLLOUT : 0))};
 }
 
-static time_t now_s(void)
-{
-	struct timespec t = {0, 0};
-
-	clock_gettime(CLOCK_MONOTONIC, &t);
-	return t.tv_sec;
-}
-
 void socket_relay(struct stream *s, int fd)
 {
 	struct flow in = {.len = 0}, out = {.len = 0};
-	time_t end_s = 0;
+	uint64_t end_ms = 0;
 
 	vs_assert(s->tls && fd >= 0);
 	socket_tune_patient(s->fd);
 	stream_sender(s);
-	while (!in.has_ended && (!end_s || now_s() < end_s)) {
+	while (!in.has_ended && (!end_ms || clock_mono_ms() < end_ms)) {
 		const bool moved_in = step_inward(s, fd, &in),
 			   moved_out = step_outward(s, fd, &out);
 		struct pollfd p[2] = {interest(s->fd, !in.len, out.len),
 				      interest(fd, !out.len && !out.has_ended, in.len)};
 
-		if (out.has_ended && !end_s)
-			end_s = now_s() + LINGER_S;
+		if (out.has_ended && !end_ms)
+			end_ms = clock_mono_ms() + LINGER_MS;
 		if (!moved_in && !moved_out)
-			(void)poll(p, 2, end_s ? 1000 : -1);
+			(void)poll(p, 2, end_ms ? 1000 : -1);
 	}
 }

@@ -19,14 +19,6 @@
 
 _Static_assert(SOCKET_HOST_MAX >= FRAME_ADDR_MAX, "the host of any address fits");
 
-uint64_t transport_now_ms(void)
-{
-	struct timespec t;
-
-	clock_gettime(CLOCK_MONOTONIC, &t);
-	return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
-}
-
 void transport_wake(int eventfd)
 {
 	eventfd_t one = 1;

@@ -2,6 +2,7 @@
 
 #include "consensus/net/channel_tcp.h"
 #include "engine/base/assert.h"
+#include "engine/base/clock.h"
 #include "engine/base/descriptors.h"
 #include "engine/base/shared.h"
 
@@ -115,13 +116,13 @@ static bool fill(struct inbox *in, size_t need)
 static bool read_slowly(struct transport *t, uint32_t from, struct stream *s, uint8_t *p,
 			size_t len)
 {
-	uint64_t told_ms = transport_now_ms();
+	uint64_t told_ms = clock_mono_ms();
 
 	for (size_t at = 0, told_at = 0, n; at < len; at += n) {
 		if (t->config.receiving && at - told_at > TRANSPORT_SMALL &&
-		    transport_now_ms() - told_ms >= RECEIVING_MS) {
+		    clock_mono_ms() - told_ms >= RECEIVING_MS) {
 			t->config.receiving(t->config.arg, from);
-			told_ms = transport_now_ms();
+			told_ms = clock_mono_ms();
 			told_at = at;
 		}
 		n = stream_read(s, p + at, len - at);
@@ -254,7 +255,7 @@ static bool shake_hands(struct transport *t, struct stream *s, char why[TLS_WHY_
 	if (!err)
 		t->has_admitted = true;
 	else if (err == VS_ERR_ACCES)
-		t->refused_ms = transport_now_ms();
+		t->refused_ms = clock_mono_ms();
 	return !err;
 }
 
@@ -263,7 +264,7 @@ bool transport_refuses_all(struct transport *t)
 	enum { RECENT_MS = 15000 }; /* a mounted client dials more often */
 	const uint64_t refused_ms = t->refused_ms;
 
-	return !t->has_admitted && refused_ms && transport_now_ms() - refused_ms < RECENT_MS;
+	return !t->has_admitted && refused_ms && clock_mono_ms() - refused_ms < RECENT_MS;
 }
 
 void transport_digest_to_key(struct transport *t, uint8_t hash[TLS_FINGERPRINT_LEN])
@@ -488,7 +489,7 @@ static void sweep(struct transport *t, bool wait)
  */
 static struct guest *free_slot(struct transport *t)
 {
-	const uint64_t now = transport_now_ms();
+	const uint64_t now = clock_mono_ms();
 	struct guest *slot = NULL;
 
 	mutex_lock(&t->mutex);
@@ -534,7 +535,7 @@ static void welcome(struct transport *t, struct guest *g, int fd)
 	mutex_lock(&t->mutex);
 	*g = (struct guest){.t = t,
 			    .used = true,
-			    .since_ms = transport_now_ms(),
+			    .since_ms = clock_mono_ms(),
 			    .stream = {.fd = fd}};
 	mutex_unlock(&t->mutex);
 	g->has_thread = transport_thread(&g->thread, guest_main, g);

@@ -144,7 +144,6 @@ void transport_log(struct transport *t, struct peer *p, const char *who, const c
 /* Log that p is connected or lost.  Earlier notices about it may then be repeated. */
 void transport_log_contact(struct transport *t, struct peer *p, bool up);
 void transport_wake(int eventfd);
-uint64_t transport_now_ms(void);
 /* pthread_create without signals: they are for the threads of the program. */
 bool transport_thread(pthread_t *thread, void *(*main)(void *), void *arg);
 /*

@@ -1,5 +1,6 @@
 #include "consensus/service/activity_table.h"
 
+#include "engine/base/array.h"
 #include "engine/base/assert.h"
 
 #include <stdlib.h>
@@ -54,15 +55,8 @@ struct activity_row *activity_rows_get(struct activity_rows *rows, const char *n
 	vs_assert(len <= ACTIVITY_NAME_MAX);
 	if (row)
 		return row;
-	if (rows->count == rows->cap) {
-		const uint32_t cap = rows->cap + rows->cap / 2 + 8;
-
-		row = realloc(rows->row, cap * sizeof *row);
-		if (!row)
-			return NULL;
-		rows->row = row;
-		rows->cap = cap;
-	}
+	if (!array_reserve(rows->row, rows->cap, rows->count + 1))
+		return NULL;
 	at = position_of(rows, name);
 	row = &rows->row[at];
 	memmove(row + 1, row, (rows->count++ - at) * sizeof *row);

@@ -10,6 +10,7 @@
  * the data of what is not known durable.  Where either ends, log_scan_behind
  * decides between a torn tail and damage.  Nothing is written.
  */
+#include "engine/base/array.h"
 #include "engine/log/log_int.h"
 #include "engine/log/log_scan.h"
 
@@ -98,15 +99,8 @@ static enum vs_err add_slot(void *arg, const char *name)
 	}
 	if (p != name + 8 || slot == UINT32_MAX)
 		return VS_OK;
-	if (o->slot_count == o->slot_cap) {
-		uint32_t cap = o->slot_cap ? o->slot_cap * 2 : 64;
-		struct segment **more = realloc(o->slot, cap * sizeof(struct segment *));
-
-		if (!more)
-			return VS_ERR_NOMEM;
-		o->slot = more;
-		o->slot_cap = cap;
-	}
+	if (!array_reserve(o->slot, o->slot_cap, o->slot_count + 1))
+		return VS_ERR_NOMEM;
 	s = calloc(1, sizeof *s);
 	if (!s)
 		return VS_ERR_NOMEM;

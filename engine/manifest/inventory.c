@@ -1,5 +1,7 @@
 #include "engine/manifest/inventory.h"
 
+#include "engine/base/array.h"
+
 #include <stdlib.h>
 
 void inventory_fini(struct inventory *v)
@@ -9,21 +11,6 @@ void inventory_fini(struct inventory *v)
 	*v = (struct inventory){.tier = v->tier};
 }
 
-/* The array, with space for one more item unless v has failed. */
-static void *grow(struct inventory *v, void *array, size_t count, size_t *cap, size_t item_len)
-{
-	void *grown;
-
-	if (count < *cap || v->failed)
-		return array;
-	*cap = 2 * count + 16;
-	grown = realloc(array, *cap * item_len);
-	if (grown)
-		return grown;
-	v->failed = true;
-	return array;
-}
-
 void inventory_add(struct inventory *v, const char *name, uint64_t len, bool is_archived,
 		   uint64_t stored_s)
 {
@@ -31,7 +18,7 @@ void inventory_add(struct inventory *v, const char *name, uint64_t len, bool is_
 	uint64_t nonce;
 
 	if (manifest_part_name_parse(v->tier, name, &nonce)) {
-		v->part = grow(v, v->part, v->part_count, &v->part_cap, sizeof *v->part);
+		v->failed |= !array_reserve(v->part, v->part_cap, v->part_count + 1);
 		if (!v->failed)
 			v->part[v->part_count++] =
 				(struct listed_part){nonce, len, is_archived, false};
@@ -39,7 +26,7 @@ void inventory_add(struct inventory *v, const char *name, uint64_t len, bool is_
 		   len <= MANIFEST_BYTES_MAX) {
 		if (v->backup_count && !memcmp(&v->backup[v->backup_count - 1].id, &id, sizeof id))
 			v->backup_count--;
-		v->backup = grow(v, v->backup, v->backup_count, &v->backup_cap, sizeof *v->backup);
+		v->failed |= !array_reserve(v->backup, v->backup_cap, v->backup_count + 1);
 		if (!v->failed)
 			v->backup[v->backup_count++] =
 				(struct listed_backup){id, (uint32_t)len, is_archived, false,

@@ -1,5 +1,6 @@
 #include "engine/manifest/manifest.h"
 
+#include "engine/base/array.h"
 #include "engine/transfer/transfer.h"
 
 #include <inttypes.h>
@@ -61,15 +62,8 @@ enum vs_err manifest_add(struct manifest *m, const struct manifest_part *part)
 {
 	if ((m->count + 1) * MANIFEST_ENTRY_LEN > MANIFEST_BYTES_MAX / 2)
 		return VS_ERR_TOOBIG;
-	if (m->count == m->cap) {
-		size_t cap = 2 * m->cap + 16;
-		struct manifest_part *grown = realloc(m->part, cap * sizeof *grown);
-
-		if (!grown)
-			return VS_ERR_NOMEM;
-		m->part = grown;
-		m->cap = cap;
-	}
+	if (!array_reserve(m->part, m->cap, m->count + 1))
+		return VS_ERR_NOMEM;
 	m->part[m->count++] = *part;
 	return VS_OK;
 }

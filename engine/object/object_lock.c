@@ -1,5 +1,6 @@
 #include "engine/object/object_lock.h"
 
+#include "engine/base/array.h"
 #include "engine/base/assert.h"
 
 #include <stdlib.h>
@@ -93,16 +94,9 @@ static bool take(void *arg, struct bytes key, struct bytes value)
 		return false;
 	}
 	list = v[12] & FLAG_DORMANT ? &all->dormant : &all->held;
-	if (list->count == list->cap) {
-		uint32_t cap = list->cap ? list->cap * 2 : 16;
-		struct object_lock *more = realloc(list->v, cap * sizeof *more);
-
-		if (!more) {
-			all->err = VS_ERR_NOMEM;
-			return false;
-		}
-		list->v = more;
-		list->cap = cap;
+	if (!array_reserve(list->v, list->cap, list->count + 1)) {
+		all->err = VS_ERR_NOMEM;
+		return false;
 	}
 	list->v[list->count++] = (struct object_lock){.flock = k[9] == CLASS_FLOCK,
 						      .usage = k[9] == CLASS_USAGE,

@@ -1,6 +1,7 @@
 /* From chunks to contents (extents), to objects (records), to names (entries), to paths. */
 #include "engine/object/object_names.h"
 
+#include "engine/base/array.h"
 #include "engine/base/assert.h"
 #include "engine/object/object_recover.h"
 #include "engine/object/object_versions.h"
@@ -44,16 +45,9 @@ static bool add_id(struct search *s, struct ids *ids, uint64_t id)
 {
 	if (ids->count && ids->id[ids->count - 1] == id)
 		return true;
-	if (ids->count == ids->cap) {
-		uint32_t cap = ids->cap ? 2 * ids->cap : 64;
-		uint64_t *p = realloc(ids->id, cap * sizeof *p);
-
-		if (!p) {
-			s->err = VS_ERR_NOMEM;
-			return false;
-		}
-		ids->id = p;
-		ids->cap = cap;
+	if (!array_reserve(ids->id, ids->cap, ids->count + 1)) {
+		s->err = VS_ERR_NOMEM;
+		return false;
 	}
 	ids->id[ids->count++] = id;
 	return true;
@@ -142,14 +136,9 @@ static bool look_at_entry(void *arg, struct bytes key, struct bytes value)
 	if (key.len <= 9 || key.len - 9 > KEY_NAME_MAX || object_entry_decode(value, &e) ||
 	    !has_id(&s->objects, e.object))
 		return true;
-	if (s->names == s->name_cap) {
-		s->name_cap = s->name_cap ? 2 * s->name_cap : 64;
-		n = realloc(s->name, s->name_cap * sizeof *n);
-		if (!n) {
-			s->err = VS_ERR_NOMEM;
-			return false;
-		}
-		s->name = n;
+	if (!array_reserve(s->name, s->name_cap, s->names + 1)) {
+		s->err = VS_ERR_NOMEM;
+		return false;
 	}
 	n = &s->name[s->names++];
 	n->bucket = get_be64((const uint8_t *)key.p + 1);

@@ -8,6 +8,7 @@
  */
 #include "engine/repair/salvage_int.h"
 
+#include "engine/base/array.h"
 #include "engine/object/object.h"
 #include "engine/store/walk.h"
 #include "engine/store/write/load.h"
@@ -229,15 +230,8 @@ struct borrowing {
 
 static enum vs_err note_loan(struct salvage *s, struct salvage_loan loan)
 {
-	if (s->loan_count == s->loan_cap) {
-		const size_t cap = s->loan_cap ? 2 * s->loan_cap : 256;
-		struct salvage_loan *grown = realloc(s->loan, cap * sizeof *grown);
-
-		if (!grown)
-			return VS_ERR_NOMEM;
-		s->loan = grown;
-		s->loan_cap = cap;
-	}
+	if (!array_reserve(s->loan, s->loan_cap, s->loan_count + 1))
+		return VS_ERR_NOMEM;
 	s->loan[s->loan_count++] = loan;
 	return VS_OK;
 }

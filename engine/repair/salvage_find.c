@@ -1,5 +1,6 @@
 #include "engine/repair/salvage_int.h"
 
+#include "engine/base/array.h"
 #include "engine/base/assert.h"
 #include "engine/log/record.h"
 #include "engine/transfer/transfer_format.h"
@@ -72,7 +73,6 @@ static bool identify_by_checkpoint(const struct salvage *s, uint32_t slot,
 static enum vs_err add_file(void *arg, const char *file)
 {
 	struct salvage *s = arg;
-	struct salvage_segment *p;
 	struct record_segment h;
 	char name[300], *end;
 	uint32_t slot = (uint32_t)strtoul(file, &end, 16);
@@ -84,13 +84,8 @@ static enum vs_err add_file(void *arg, const char *file)
 		salvage_report(s, "%s: nothing says what this file holds", name);
 		return VS_OK;
 	}
-	if (s->segments == s->segment_cap) {
-		s->segment_cap = s->segment_cap ? 2 * s->segment_cap : 64;
-		p = realloc(s->segment, s->segment_cap * sizeof *p);
-		if (!p)
-			return VS_ERR_NOMEM;
-		s->segment = p;
-	}
+	if (!array_reserve(s->segment, s->segment_cap, s->segments + 1))
+		return VS_ERR_NOMEM;
 	s->segment[s->segments++] = (struct salvage_segment){h.id, slot};
 	/* for a store without a superblock */
 	if (s->found && h.bytes) {

@@ -6,6 +6,7 @@
  */
 #include "engine/repair/salvage_int.h"
 
+#include "engine/base/array.h"
 #include "engine/object/object_recover.h"
 #include "engine/store/write/load.h"
 #include "engine/transfer/transfer_format.h"
@@ -40,16 +41,9 @@ struct gaps {
 
 static bool add_content(struct gaps *g, struct content c)
 {
-	if (g->count == g->cap) {
-		size_t cap = g->cap ? 2 * g->cap : 1024;
-		struct content *p = realloc(g->content, cap * sizeof *p);
-
-		if (!p) {
-			g->err = VS_ERR_NOMEM;
-			return false;
-		}
-		g->content = p;
-		g->cap = cap;
+	if (!array_reserve(g->content, g->cap, g->count + 1)) {
+		g->err = VS_ERR_NOMEM;
+		return false;
 	}
 	g->content[g->count++] = c;
 	return true;
@@ -112,16 +106,9 @@ static bool add_gap(struct gaps *g, uint64_t start, uint64_t end)
 	for (; start < end && !g->err; start += g->step) {
 		uint64_t to = end - start < g->step ? end : start + g->step;
 
-		if (g->gaps == g->gap_cap) {
-			size_t cap = g->gap_cap ? 2 * g->gap_cap : 64;
-			struct object_extent *p = realloc(g->gap, cap * sizeof *p);
-
-			if (!p) {
-				g->err = VS_ERR_NOMEM;
-				return false;
-			}
-			g->gap = p;
-			g->gap_cap = cap;
+		if (!array_reserve(g->gap, g->gap_cap, g->gaps + 1)) {
+			g->err = VS_ERR_NOMEM;
+			return false;
 		}
 		g->gap[g->gaps++] = (struct object_extent){start, to, LOST_INDEX,
 							   LOST_OFF + (uint32_t)(to - start), 0};

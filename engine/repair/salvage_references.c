@@ -2,6 +2,7 @@
  */
 #include "engine/repair/salvage_int.h"
 
+#include "engine/base/array.h"
 #include "engine/object/object.h"
 #include "engine/store/chunk_record.h"
 #include "engine/store/snapshot_catalog.h"
@@ -26,16 +27,9 @@ struct refs {
 
 static bool add_ref(struct refs *r, uint64_t index, uint32_t off, uint64_t end)
 {
-	if (r->count == r->cap) {
-		size_t cap = r->cap ? 2 * r->cap : 1024;
-		struct ref *p = realloc(r->ref, cap * sizeof *p);
-
-		if (!p) {
-			r->err = VS_ERR_NOMEM;
-			return false;
-		}
-		r->ref = p;
-		r->cap = cap;
+	if (!array_reserve(r->ref, r->cap, r->count + 1)) {
+		r->err = VS_ERR_NOMEM;
+		return false;
 	}
 	r->ref[r->count++] =
 		(struct ref){index, off, end < FRAME_DATA_MAX ? (uint32_t)end : FRAME_DATA_MAX, 1};

@@ -2,6 +2,7 @@
 #include "engine/repository/repository.h"
 
 #include "engine/base/assert.h"
+#include "engine/base/clock.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -36,16 +37,13 @@ struct retry {
 static bool is_to_repeat(struct repository *r, enum vs_err *err, struct retry *retry)
 {
 	const uint32_t first_ms = r->first_patience_ms ? r->first_patience_ms : FIRST_CONTACT_MS;
-	struct timespec now;
-	uint64_t now_ms;
+	const uint64_t now_ms = clock_mono_ms();
 
 	r->has_answered |= *err != VS_ERR_TIER_DOWN;
 	if (!*err)
 		r->why[0] = 0;
 	if (*err != VS_ERR_TIER_DOWN)
 		return false;
-	clock_gettime(CLOCK_MONOTONIC, &now);
-	now_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
 	if (!retry->pauses)
 		retry->since_ms = now_ms;
 	if (now_ms - retry->since_ms >= r->patience_ms ||

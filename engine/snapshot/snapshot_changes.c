@@ -1,5 +1,7 @@
 #include "engine/snapshot/snapshot_changes.h"
 
+#include "engine/base/array.h"
+
 #include <search.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -63,15 +65,8 @@ static enum vs_err add_name(struct snapshot_changes *c, struct bytes key)
 
 	if (c->count == ITEMS_MAX)
 		return VS_ERR_TOOBIG;
-	if (c->count == c->cap) {
-		const size_t cap = 2 * c->cap + 64;
-		struct name **grown = realloc(c->names, cap * sizeof(struct name *));
-
-		if (!grown)
-			return VS_ERR_NOMEM;
-		c->names = grown;
-		c->cap = cap;
-	}
+	if (!array_reserve(c->names, c->cap, c->count + 1))
+		return VS_ERR_NOMEM;
 	name = malloc(sizeof *name + key.len);
 	if (!name)
 		return VS_ERR_NOMEM;

@@ -1,5 +1,7 @@
 #include "engine/transfer/chunk_list.h"
 
+#include "engine/base/array.h"
+
 #include <stdlib.h>
 
 void chunk_list_fini(struct chunk_list *l)
@@ -28,15 +30,8 @@ static enum vs_err append(struct chunk_list *l, const struct listed_chunk *c)
 {
 	if (l->count && by_name(&l->chunks[l->count - 1], c) >= 0)
 		return VS_ERR_BAD_SNAPSHOT;
-	if (l->count == l->cap) {
-		size_t cap = 2 * l->cap + 1024;
-		struct listed_chunk *more = realloc(l->chunks, cap * sizeof *more);
-
-		if (!more)
-			return VS_ERR_NOMEM;
-		l->chunks = more;
-		l->cap = cap;
-	}
+	if (!array_reserve(l->chunks, l->cap, l->count + 1))
+		return VS_ERR_NOMEM;
 	l->chunks[l->count++] = *c;
 	return VS_OK;
 }

@@ -1,5 +1,6 @@
 #include "engine/transfer/ranges.h"
 
+#include "engine/base/array.h"
 #include "engine/base/assert.h"
 
 #include <stdlib.h>
@@ -44,15 +45,8 @@ static enum vs_err note_entry(struct ranges *x, const struct range *r)
 	    bytes_cmp(r->end, start_of(x, x->count)) <= 0 ||
 	    bytes_cmp(r->end, bytes_text(RANGES_END)) > 0)
 		return VS_ERR_BAD_SNAPSHOT;
-	if (x->count == x->offset_cap) {
-		const size_t cap = 2 * x->count + 256;
-		uint32_t *grown = realloc(x->offset, cap * sizeof *grown);
-
-		if (!grown)
-			return VS_ERR_NOMEM;
-		x->offset = grown;
-		x->offset_cap = cap;
-	}
+	if (!array_reserve(x->offset, x->offset_cap, x->count + 1))
+		return VS_ERR_NOMEM;
 	x->offset[x->count++] = (uint32_t)x->parsed;
 	x->parsed += ENTRY_FIXED + r->end.len + r->chunks.len;
 	return VS_OK;
@@ -67,15 +61,8 @@ enum vs_err ranges_take(struct ranges *x, struct bytes piece)
 		return VS_OK;
 	if (piece.len > RANGES_BYTES_MAX - x->len)
 		return VS_ERR_TOOBIG;
-	if (x->len + piece.len > x->cap) {
-		const size_t cap = 2 * (x->len + piece.len);
-		uint8_t *grown = realloc(x->buf, cap);
-
-		if (!grown)
-			return VS_ERR_NOMEM;
-		x->buf = grown;
-		x->cap = cap;
-	}
+	if (!array_reserve(x->buf, x->cap, x->len + piece.len))
+		return VS_ERR_NOMEM;
 	memcpy(x->buf + x->len, piece.p, piece.len);
 	x->len += piece.len;
 	while (!err && decode(x, x->parsed, &r))

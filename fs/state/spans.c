@@ -1,5 +1,6 @@
 #include "fs/state/spans.h"
 
+#include "engine/base/array.h"
 #include "engine/base/assert.h"
 
 #include <stdlib.h>
@@ -7,15 +8,7 @@
 
 enum vs_err spans_reserve(struct spans *s, uint32_t count)
 {
-	if (count > s->cap) {
-		struct span *v = realloc(s->v, 2 * sizeof *v * count);
-
-		if (!v)
-			return VS_ERR_NOMEM;
-		s->v = v;
-		s->cap = 2 * count;
-	}
-	return VS_OK;
+	return array_reserve(s->v, s->cap, count) ? VS_OK : VS_ERR_NOMEM;
 }
 
 /* v[first..behind) give way to with[0..count). */

@@ -1,5 +1,6 @@
 /* veristore-admin restore: a new store from backup files, or from a metadata backup in a bucket. */
 #include "consensus/cluster/cluster.h"
+#include "engine/base/clock.h"
 #include "engine/base/env_posix.h"
 #include "engine/object/object.h"
 #include "engine/object/object_saved.h"
@@ -342,15 +343,13 @@ static enum admin_exit report(const struct restore *r)
  */
 static enum vs_err open_bucket(struct restore *r)
 {
-	struct timespec began, now;
+	const uint64_t end_ms = clock_mono_ms() + r->tier.timeout_ms;
 	enum vs_err err;
 
-	clock_gettime(CLOCK_MONOTONIC, &began);
 	for (bool is_first = true;; is_first = false) {
 		err = tier_restore_open(&r->tier, r->why, &r->bucket);
-		clock_gettime(CLOCK_MONOTONIC, &now);
 		if (err != VS_ERR_TIER_DOWN || atomic_load(r->client->stop) ||
-		    now.tv_sec - began.tv_sec >= r->tier.timeout_ms / 1000)
+		    clock_mono_ms() >= end_ms)
 			return err;
 		if (is_first)
 			admin_say("waiting up to %" PRIu32 " s for %s: %s",

@@ -1,5 +1,6 @@
 #include "tools/admin/backup_list.h"
 
+#include "engine/base/array.h"
 #include "engine/store/volume_record.h"
 #include "tools/admin/backup_view.h"
 #include "tools/common/human.h"
@@ -23,15 +24,8 @@ static enum vs_err add_lost(void *listing, struct chunk_id id)
 {
 	struct listing *l = listing;
 
-	if (l->lost_count == l->lost_cap) {
-		const size_t cap = 2 * l->lost_cap + 64;
-		struct chunk_id *grown = realloc(l->lost, cap * sizeof *grown);
-
-		if (!grown)
-			return VS_ERR_NOMEM;
-		l->lost = grown;
-		l->lost_cap = cap;
-	}
+	if (!array_reserve(l->lost, l->lost_cap, l->lost_count + 1))
+		return VS_ERR_NOMEM;
 	l->lost[l->lost_count++] = id;
 	return VS_OK;
 }

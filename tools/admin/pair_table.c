@@ -1,5 +1,6 @@
 #include "tools/admin/pair_table.h"
 
+#include "engine/base/array.h"
 #include "engine/store/txn_value.h"
 
 #include <errno.h>
@@ -64,26 +65,11 @@ enum vs_err pair_table_open(pair_table_chunk_fn *chunk, void *arg, struct pair_t
 	return VS_OK;
 }
 
-static bool make_space(struct pair_table *t)
-{
-	const size_t cap = 2 * t->cap + 1024;
-	size_t *grown;
-
-	if (t->count < t->cap)
-		return true;
-	grown = realloc(t->offset, cap * sizeof *grown);
-	if (!grown)
-		return false;
-	t->offset = grown;
-	t->cap = cap;
-	return true;
-}
-
 enum vs_err pair_table_add(struct pair_table *t, struct bytes key, struct bytes value)
 {
 	uint8_t lengths[4];
 
-	if (!make_space(t))
+	if (!array_reserve(t->offset, t->cap, t->count + 1))
 		return VS_ERR_NOMEM;
 	put_le16(lengths, (uint16_t)key.len);
 	put_le16(lengths + 2, (uint16_t)value.len);
@@ -179,16 +165,10 @@ static enum vs_err put(struct pair_table *t, const struct key *k, struct bytes v
 	const size_t i = first_from(t, k), len = 4 + k->len + value.len;
 	struct writer w;
 
-	if (t->added_len + len > t->added_cap) {
-		uint8_t *grown = realloc(t->added, 2 * (t->added_len + len));
-
-		if (!grown)
-			return VS_ERR_NOMEM;
-		t->added = grown;
-		t->added_cap = 2 * (t->added_len + len);
-	}
+	if (!array_reserve(t->added, t->added_cap, t->added_len + len))
+		return VS_ERR_NOMEM;
 	if (i == t->count || bytes_cmp(key_at(t, i), key_bytes(k)) != 0) {
-		if (!make_space(t))
+		if (!array_reserve(t->offset, t->cap, t->count + 1))
 			return VS_ERR_NOMEM;
 		memmove(t->offset + i + 1, t->offset + i, (t->count++ - i) * sizeof *t->offset);
 	}

@@ -1,4 +1,5 @@
 #include "tools/admin/restore_files.h"
+#include "engine/base/array.h"
 #include "fs/api/files.h"
 
 #include "engine/object/object_acl.h"
@@ -48,15 +49,6 @@ struct restore_files {
 	struct restore_files_result result;
 	uint8_t value[OBJECT_XATTR_MAX];
 };
-
-/* The array, with space for one more item; or NULL. */
-static void *grow(void *array, size_t count, size_t *cap, size_t item_len)
-{
-	if (count < *cap)
-		return array;
-	*cap = 2 * count + 64;
-	return realloc(array, *cap * item_len);
-}
 
 static enum vs_err cannot(struct restore_files *r, const char *action)
 {
@@ -143,7 +135,7 @@ static enum vs_err add_piece(void *arg, struct bytes key, struct bytes value)
 {
 	struct restore_files *r = arg;
 	const uint64_t size = r->file->o.size;
-	struct piece piece = {.id = r->file->id}, *pieces;
+	struct piece piece = {.id = r->file->id};
 	struct object_extent e;
 
 	if (!key_references(key, value, &piece.chunk))
@@ -157,11 +149,9 @@ static enum vs_err add_piece(void *arg, struct bytes key, struct bytes value)
 		piece.skip = e.skip;
 		piece.len = (uint32_t)((e.end < size ? e.end : size) - e.start);
 	}
-	pieces = grow(r->pieces, r->piece_count, &r->piece_cap, sizeof *pieces);
-	if (!pieces)
+	if (!array_reserve(r->pieces, r->piece_cap, r->piece_count + 1))
 		return VS_ERR_NOMEM;
-	r->pieces = pieces;
-	pieces[r->piece_count++] = piece;
+	r->pieces[r->piece_count++] = piece;
 	return VS_OK;
 }
 
@@ -209,15 +199,13 @@ static bool create_file(int dir_fd, const char *name, const struct object *o)
 static enum vs_err add_file(struct restore_files *r, const struct snapshot_file *f, uint64_t parent,
 			    struct bytes path)
 {
-	struct name *names = grow(r->names, r->name_count, &r->name_cap, sizeof *names);
 	char number[NAME_TEXT_MAX];
 	enum vs_err err;
 
-	if (!names)
+	if (!array_reserve(r->names, r->name_cap, r->name_count + 1))
 		return VS_ERR_NOMEM;
-	r->names = names;
-	names[r->name_count] = (struct name){f->id, parent, strndup(path.p, path.len)};
-	if (!names[r->name_count++].path)
+	r->names[r->name_count] = (struct name){f->id, parent, strndup(path.p, path.len)};
+	if (!r->names[r->name_count++].path)
 		return VS_ERR_NOMEM;
 	if (atomic_load(r->source->client->stop))
 		return VS_ERR_INTR;

@@ -1,6 +1,7 @@
 #include "tools/common/logfile.h"
 
 #include "engine/base/assert.h"
+#include "engine/base/clock.h"
 #include "engine/base/thread.h"
 #include "tools/common/words.h"
 
@@ -176,14 +177,6 @@ static bool allowed(enum logfile_id id, uint64_t now_s, uint64_t *left_out) REQU
 	return true;
 }
 
-static uint64_t clock_ns(clockid_t id)
-{
-	struct timespec t = {0, 0};
-
-	clock_gettime(id, &t);
-	return (uint64_t)t.tv_sec * 1000000000 + (uint64_t)t.tv_nsec;
-}
-
 /* --- public ---------------------------------------------------------------------- */
 
 enum vs_err logfile_open(enum log_target kind, const char *path, enum log_level level)
@@ -257,7 +250,7 @@ static bool begin(enum logfile_id id, struct job *job, uint64_t *left_out)
 
 	mutex_lock(&self.lock);
 	go = self.open && messages[id].level <= self.level &&
-	     allowed(id, clock_ns(CLOCK_MONOTONIC) / 1000000000, left_out);
+	     allowed(id, clock_mono_ns() / 1000000000, left_out);
 	job->fd = self.fd;
 	job->syslog = self.kind == LOG_TARGET_SYSLOG;
 	job->rotate =
@@ -322,7 +315,7 @@ void logfile(enum logfile_id id, const char *format, ...)
 		       messages[id].id, (int)len, line);
 		return;
 	}
-	len = logfile_line(id, clock_ns(CLOCK_REALTIME), text, line, sizeof line);
+	len = logfile_line(id, clock_read_ns(CLOCK_REALTIME), text, line, sizeof line);
 	put(&job, line, len);
 }
 
@@ -351,7 +344,7 @@ void logfile_fatal(const char *format, ...)
 	va_start(ap, format);
 	vsnprintf(text, sizeof text, format, ap);
 	va_end(ap);
-	len = logfile_line(LOG_ID_CRASHED, clock_ns(CLOCK_REALTIME), text, line, sizeof line);
+	len = logfile_line(LOG_ID_CRASHED, clock_read_ns(CLOCK_REALTIME), text, line, sizeof line);
 	(void)!write(self.fd >= 0 ? self.fd : STDERR_FILENO, line, len);
 	if (self.open && self.kind == LOG_TARGET_SYSLOG)
 		syslog_fatal(text);

@@ -1,6 +1,7 @@
 #include "tools/common/probe.h"
 
 #include "engine/base/assert.h"
+#include "engine/base/clock.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -64,22 +65,14 @@ static enum vs_err err_of(int eno)
 	}
 }
 
-static uint64_t now_ms(void)
-{
-	struct timespec t = {0, 0};
-
-	clock_gettime(CLOCK_MONOTONIC, &t);
-	return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
-}
-
 /* Read the whole answer before the time is over. */
 static enum vs_err receive(int fd, struct answer *a, uint32_t ms)
 {
-	uint64_t end = now_ms() + ms;
+	uint64_t end = clock_mono_ms() + ms;
 	size_t got = 0;
 
 	while (got < sizeof *a) {
-		uint64_t now = now_ms();
+		uint64_t now = clock_mono_ms();
 		struct pollfd p = {.fd = fd, .events = POLLIN};
 		ssize_t n;
 		int rc = poll(&p, 1, now < end ? (int)(end - now) : 0);

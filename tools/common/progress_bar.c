@@ -1,5 +1,6 @@
 #include "tools/common/progress_bar.h"
 
+#include "engine/base/clock.h"
 #include "tools/common/human.h"
 
 #include <stdio.h>
@@ -9,25 +10,17 @@
 #define WIDTH 24u
 #define PATIENCE_MS 1000u
 
-static uint64_t now_ms(void)
-{
-	struct timespec t = {0, 0};
-
-	clock_gettime(CLOCK_MONOTONIC, &t);
-	return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
-}
-
 void bar_init(struct bar *b, const char *name)
 {
 	b->name = name;
 	b->terminal = isatty(STDERR_FILENO);
 	b->shown = b->bytes = false;
-	b->started_ms = now_ms();
+	b->started_ms = clock_mono_ms();
 }
 
 void bar_update(struct bar *b, uint64_t done, uint64_t total)
 {
-	uint64_t spent = now_ms() - b->started_ms;
+	uint64_t spent = clock_mono_ms() - b->started_ms;
 	char left[HUMAN_MAX], track[WIDTH + 1], rate[HUMAN_MAX + 8] = "";
 	unsigned full;
 	double part;

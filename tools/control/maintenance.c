@@ -1,6 +1,7 @@
 #include "tools/control/maintenance.h"
 
 #include "consensus/replica/replica_host.h"
+#include "engine/base/clock.h"
 #include "engine/base/thread.h"
 #include "engine/snapshot/snapshots.h"
 #include "engine/store/store_files.h"
@@ -62,14 +63,6 @@ struct maintenance {
 	struct sample sample[SAMPLES]; /* under lock, a ring */
 	uint64_t samples;              /* under lock, taken so far */
 };
-
-static uint64_t mono_ns(void)
-{
-	struct timespec t = {0, 0};
-
-	clock_gettime(CLOCK_MONOTONIC, &t);
-	return (uint64_t)t.tv_sec * NS_PER_S + (uint64_t)t.tv_nsec;
-}
 
 /* Sleep, unless it is over; false then. */
 static bool rest(struct maintenance *k, uint32_t ms)
@@ -134,7 +127,7 @@ bool maintenance_runs_schedules(const struct maintenance *k)
 static void run_schedules(struct maintenance *k, bool acts)
 {
 	snapshot_scheduler_tick(&k->scheduler, k->replica, atomic_load(&k->fs), acts);
-	k->snapshots_ns = mono_ns();
+	k->snapshots_ns = clock_mono_ns();
 }
 
 /* Cleaning up after a large restore must not hold up the schedule. */
@@ -144,7 +137,7 @@ static bool sweep_step(void *arg, uint64_t done, uint64_t total)
 
 	(void)done;
 	(void)total;
-	if (mono_ns() - k->snapshots_ns >= NS_PER_S) {
+	if (clock_mono_ns() - k->snapshots_ns >= NS_PER_S) {
 		look_at_tier(k);
 		if (!maintenance_runs_schedules(k))
 			return false;
@@ -160,10 +153,10 @@ static void watch_schedule(struct maintenance *k)
 	const char *failure = s->volume_err ? snapshot_scheduler_error_text(s->volume_err) : NULL;
 
 	if (replica_is_read_only(k->replica) || !s->is_missing)
-		k->complete_ns = mono_ns();
+		k->complete_ns = clock_mono_ns();
 	else if (s->store_err)
 		failure = snapshot_scheduler_error_text(s->store_err);
-	else if (mono_ns() - k->complete_ns >= OVERDUE_S * NS_PER_S)
+	else if (clock_mono_ns() - k->complete_ns >= OVERDUE_S * NS_PER_S)
 		failure = "it is overdue; the leader's log has the cause";
 	atomic_store(&k->schedule_failure, failure);
 }
@@ -190,23 +183,24 @@ static void upgrade_volumes(struct maintenance *k)
 {
 	const struct vs_progress progress = {sweep_step, k};
 
-	if (mono_ns() < k->upgrade_ns || replica_feature_level(k->replica) < VOLUME_LEVEL)
+	if (clock_mono_ns() < k->upgrade_ns || replica_feature_level(k->replica) < VOLUME_LEVEL)
 		return;
 	if (!volume_upgrade_all(k->store, &progress, log_upgrade, NULL))
-		k->upgrade_ns = mono_ns() + UPGRADE_S * NS_PER_S;
+		k->upgrade_ns = clock_mono_ns() + UPGRADE_S * NS_PER_S;
 }
 
 /* Each attempt to finish a restore begins a directory in /.recovered, so failures cause a pause. */
 static void sweep_restores(struct maintenance *k, struct fs *fs)
 {
 	const struct vs_progress progress = {sweep_step, k};
-	const enum vs_err err = mono_ns() < k->sweep_ns ? VS_OK : vfs_restore_sweep(fs, &progress);
+	const enum vs_err err =
+		clock_mono_ns() < k->sweep_ns ? VS_OK : vfs_restore_sweep(fs, &progress);
 	char path[FS_PATH_TEXT_MAX];
 
 	if (!err || err == VS_ERR_INTR || err == VS_ERR_NO_QUORUM ||
 	    vfs_restore_find_unfinished(fs, 0, path, sizeof path))
 		return;
-	k->sweep_ns = mono_ns() + SWEEP_RETRY_S * NS_PER_S;
+	k->sweep_ns = clock_mono_ns() + SWEEP_RETRY_S * NS_PER_S;
 	logfile(LOG_ID_RESTORE_FAILED, "cannot finish the restore of %s: %s; trying again", path,
 		vs_err_text(err));
 }
@@ -216,7 +210,7 @@ static void manage_snapshots(struct maintenance *k)
 	struct fs *fs = atomic_load(&k->fs);
 	bool acts;
 
-	k->snapshots_ns = mono_ns();
+	k->snapshots_ns = clock_mono_ns();
 	if (!fs)
 		return;
 	acts = maintenance_runs_schedules(k);
@@ -233,10 +227,10 @@ static void manage_snapshots(struct maintenance *k)
 /* A failure only keeps things for longer, and a full or bad disk is reported elsewhere. */
 static void save_timers(struct maintenance *k, uint32_t after_s)
 {
-	if (mono_ns() - k->timers_saved_ns < after_s * NS_PER_S || !atomic_load(&k->fs) ||
+	if (clock_mono_ns() - k->timers_saved_ns < after_s * NS_PER_S || !atomic_load(&k->fs) ||
 	    replica_is_read_only(k->replica))
 		return;
-	k->timers_saved_ns = mono_ns();
+	k->timers_saved_ns = clock_mono_ns();
 	(void)!expiry_save(keyspace_expiry(store_keyspace(k->store)));
 }
 
@@ -257,7 +251,7 @@ static void name_damaged_files(struct maintenance *k)
 {
 	struct chunk_id ids[STORE_DAMAGED_MAX];
 	uint32_t count = store_damaged_chunks(k->store, ids);
-	uint64_t began = mono_ns(), hash = 0;
+	uint64_t began = clock_mono_ns(), hash = 0;
 	struct damaged_files found;
 	struct store_stats st;
 
@@ -271,7 +265,7 @@ static void name_damaged_files(struct maintenance *k)
 		return;
 	damaged_files_find(k->store, &found);
 	k->damage_hash = hash;
-	k->search_ns = mono_ns() + (mono_ns() - began) * REST;
+	k->search_ns = clock_mono_ns() + (clock_mono_ns() - began) * REST;
 	mutex_lock(&k->lock);
 	k->damaged = found;
 	mutex_unlock(&k->lock);
@@ -296,7 +290,7 @@ static void log_damaged_chunks(struct maintenance *k)
 	if (st.corrupt_chunks < k->corrupt) /* a scrub has reset it */
 		k->corrupt = 0;
 	if ((st.mended_chunks == k->repaired && st.corrupt_chunks == k->corrupt) ||
-	    (k->logged_ns && mono_ns() - k->logged_ns < DAMAGE_LOG_S * NS_PER_S))
+	    (k->logged_ns && clock_mono_ns() - k->logged_ns < DAMAGE_LOG_S * NS_PER_S))
 		return;
 	logfile(LOG_ID_DAMAGE,
 		"damaged file data was found: %llu chunks were replaced from another copy, and "
@@ -305,7 +299,7 @@ static void log_damaged_chunks(struct maintenance *k)
 		(unsigned long long)(st.corrupt_chunks - k->corrupt));
 	k->repaired = st.mended_chunks;
 	k->corrupt = st.corrupt_chunks;
-	k->logged_ns = mono_ns();
+	k->logged_ns = clock_mono_ns();
 }
 
 /* --- scrub --- */
@@ -313,13 +307,13 @@ static void log_damaged_chunks(struct maintenance *k)
 static bool step(void *arg, uint64_t done, uint64_t total)
 {
 	struct maintenance *k = arg;
-	uint64_t worked = mono_ns() - k->worked_ns, ms = worked * REST / 1000000;
+	uint64_t worked = clock_mono_ns() - k->worked_ns, ms = worked * REST / 1000000;
 	bool go = rest(k, ms < REST_MS_MAX ? (uint32_t)ms : REST_MS_MAX);
 
 	(void)done;
 	(void)total;
 	/* A scrub may take days. */
-	if (go && mono_ns() - k->snapshots_ns >= NS_PER_S) {
+	if (go && clock_mono_ns() - k->snapshots_ns >= NS_PER_S) {
 		look_at_tier(k);
 		manage_snapshots(k);
 		name_damaged_files(k);
@@ -327,7 +321,7 @@ static bool step(void *arg, uint64_t done, uint64_t total)
 		save_timers(k, SAVE_TIMERS_S);
 	}
 	if (ms)
-		k->worked_ns = mono_ns();
+		k->worked_ns = clock_mono_ns();
 	return go;
 }
 
@@ -340,7 +334,8 @@ static bool scrub_is_due(const struct maintenance *k)
 	store_stats(k->store, &st);
 	last = st.scrub.finished_real_ns > k->tried_ns ? st.scrub.finished_real_ns : k->tried_ns;
 	/* after a clock was set back last lies ahead: that puts nothing off */
-	return every && mono_ns() - k->started_ns >= delay && (now < last || now - last >= every);
+	return every && clock_mono_ns() - k->started_ns >= delay &&
+	       (now < last || now - last >= every);
 }
 
 static void scrub_if_due(struct maintenance *k)
@@ -352,7 +347,7 @@ static void scrub_if_due(struct maintenance *k)
 
 	if (!wanted && !k->resume && !scrub_is_due(k))
 		return;
-	k->worked_ns = mono_ns();
+	k->worked_ns = clock_mono_ns();
 	if (k->resume && !wanted) {
 		logfile(LOG_ID_SCRUBBED, "resuming the interrupted scrub");
 		err = store_scrub_resume(k->store, &p, &r);
@@ -382,7 +377,7 @@ static void scrub_if_due(struct maintenance *k)
 static void look_at_space(struct maintenance *k)
 {
 	struct store_space space;
-	uint64_t now = mono_ns();
+	uint64_t now = clock_mono_ns();
 	const struct sample *last;
 
 	if (store_space(k->store, &space))
@@ -431,7 +426,7 @@ void maintenance_growth(struct maintenance *k, struct maintenance_growth *out)
 		first = k->sample[samples > SAMPLES ? samples % SAMPLES : 0];
 	mutex_unlock(&k->lock);
 	if (samples)
-		*out = maintenance_growth_of(first.mono_ns, first.avail_bytes, mono_ns(),
+		*out = maintenance_growth_of(first.mono_ns, first.avail_bytes, clock_mono_ns(),
 					     space.avail_bytes);
 }
 
@@ -475,7 +470,7 @@ enum vs_err maintenance_start(struct store *s, struct node *node, uint32_t scrub
 	k->node = node;
 	k->scrub_s = scrub_s;
 	k->resume = scrub_s && store_scrub_interrupted(s);
-	k->started_ns = k->timers_saved_ns = k->complete_ns = mono_ns();
+	k->started_ns = k->timers_saved_ns = k->complete_ns = clock_mono_ns();
 	mutex_init(&k->lock);
 	cond_init(&k->wake);
 	if (pthread_create(&k->thread, NULL, keep, k)) {

@@ -4,6 +4,7 @@
  * PREFIX and are removed at the end; what a crash left goes at the next one.
  */
 #include "engine/base/assert.h"
+#include "engine/base/clock.h"
 #include "engine/base/hist.h"
 #include "tools/control/serve_kv.h"
 
@@ -29,14 +30,6 @@ struct bench {
 	struct hist hist;
 };
 
-static uint64_t now_ns(void)
-{
-	struct timespec t = {0, 0};
-
-	clock_gettime(CLOCK_MONOTONIC, &t);
-	return (uint64_t)t.tv_sec * 1000000000 + (uint64_t)t.tv_nsec;
-}
-
 static void failed(struct bench *b, enum vs_err err)
 {
 	int none = VS_OK;
@@ -54,7 +47,7 @@ static void *client(void *arg)
 	uint8_t key[PREFIX_LEN + 8] = PREFIX;
 
 	while (!atomic_load(&b->stop) && (i = atomic_fetch_add(&b->next, 1)) < b->count) {
-		uint64_t began = now_ns();
+		uint64_t began = clock_mono_ns();
 		enum vs_err err;
 
 		put_be64(key + PREFIX_LEN, i);
@@ -65,12 +58,12 @@ static void *client(void *arg)
 			unsynced = 0;
 		}
 		failed(b, err);
-		hist_add(&b->hist, now_ns() - began);
+		hist_add(&b->hist, clock_mono_ns() - began);
 		atomic_fetch_add(&b->done, 1);
 	}
 	if (unsynced)
 		failed(b, replica_sync(b->replica, index));
-	atomic_store(&b->ended_ns, now_ns());
+	atomic_store(&b->ended_ns, clock_mono_ns());
 	return NULL;
 }
 
@@ -145,7 +138,7 @@ static enum vs_err VS_MUST_USE measure(struct bench *b, unsigned clients, struct
 	if (err)
 		return err;
 	store_stats(b->store, &before);
-	b->ended_ns = began = now_ns();
+	b->ended_ns = began = clock_mono_ns();
 	run_clients(b, clients);
 	ns = b->ended_ns - began;
 	store_stats(b->store, &after);

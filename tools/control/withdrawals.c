@@ -1,6 +1,7 @@
 #include "tools/control/withdrawals.h"
 
 #include "consensus/cluster/revocation.h"
+#include "engine/base/array.h"
 #include "engine/base/checksum.h"
 #include "engine/manifest/grant.h"
 #include "engine/object/object.h"
@@ -39,14 +40,8 @@ static enum vs_err add_grant(void *collection, struct bytes key, uint64_t digest
 {
 	struct grants *g = ((struct collection *)collection)->grants;
 
-	if (g->count == g->cap) {
-		struct granted *grown = realloc(g->item, (2 * g->cap + 16) * sizeof *grown);
-
-		if (!grown)
-			return VS_ERR_NOMEM;
-		g->item = grown;
-		g->cap = 2 * g->cap + 16;
-	}
+	if (!array_reserve(g->item, g->cap, g->count + 1))
+		return VS_ERR_NOMEM;
 	g->item[g->count++] = (struct granted){digest, is_setting(key) ? key_id(key) : 0,
 					       key_is_xattr(key, VFS_XATTR_ACCESS_BLOCK)};
 	g->digest += digest;

@@ -1,5 +1,6 @@
 #include "tools/health/volume_report.h"
 
+#include "engine/base/array.h"
 #include "engine/store/snapshot_catalog.h"
 #include "engine/store/store.h"
 #include "tools/control/wire/admin_proto.h"
@@ -125,13 +126,8 @@ static enum vs_err add_row(void *arg, const struct volume *v)
 
 	if (v->state != VOLUME_READY || volume_get_usage(l->keys, v->id, &used))
 		return VS_OK;
-	if (l->count == l->cap) {
-		l->cap = 2 * l->cap + 16;
-		row = realloc(l->row, l->cap * sizeof *row);
-		if (!row)
-			return VS_ERR_NOMEM;
-		l->row = row;
-	}
+	if (!array_reserve(l->row, l->cap, l->count + 1))
+		return VS_ERR_NOMEM;
 	row = &l->row[l->count++];
 	*row = (struct row){.figure = {used.bytes, v->limit.bytes, used.files, v->limit.files,
 				       used.stored, v->limit.stored}};

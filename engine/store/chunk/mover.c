@@ -1,5 +1,6 @@
 #include "engine/store/chunk/mover.h"
 
+#include "engine/base/array.h"
 #include "engine/log/log_value.h"
 #include "engine/store/read/paging.h"
 #include "engine/store/state/checkpoint.h"
@@ -77,15 +78,8 @@ enum vs_err mover_borrow(struct store *s)
 
 enum vs_err mover_add(struct move_batch *batch, uint64_t index, uint32_t data_off, uint32_t off)
 {
-	if (batch->count == batch->cap) {
-		uint32_t cap = batch->cap ? batch->cap * 2 : 256;
-		struct chunk_move *p = realloc(batch->chunks, cap * sizeof *p);
-
-		if (!p)
-			return VS_ERR_NOMEM;
-		batch->chunks = p;
-		batch->cap = cap;
-	}
+	if (!array_reserve(batch->chunks, batch->cap, batch->count + 1))
+		return VS_ERR_NOMEM;
 	batch->chunks[batch->count++] = (struct chunk_move){.index = index,
 							    .data_off = data_off,
 							    .from = {batch->segment, off}};

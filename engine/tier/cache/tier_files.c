@@ -1,4 +1,5 @@
 /* The commands flush, warm and evict. */
+#include "engine/base/array.h"
 #include "engine/object/object_versions.h"
 #include "engine/tier/tier_deferred_int.h"
 
@@ -131,14 +132,8 @@ static enum vs_err visit_extent(void *arg, struct bytes key, struct bytes value)
 
 static enum vs_err push_directory(struct visit *v, uint64_t id)
 {
-	if (v->count == v->cap) {
-		uint64_t *more = realloc(v->directories, (2 * v->cap + 16) * sizeof *more);
-
-		if (!more)
-			return VS_ERR_NOMEM;
-		v->directories = more;
-		v->cap = 2 * v->cap + 16;
-	}
+	if (!array_reserve(v->directories, v->cap, v->count + 1))
+		return VS_ERR_NOMEM;
 	v->directories[v->count++] = id;
 	return VS_OK;
 }

@@ -1,6 +1,7 @@
 #include "tools/control/wire/admin_io.h"
 
 #include "engine/base/assert.h"
+#include "engine/base/clock.h"
 #include "tools/config/config_client.h"
 
 #include <errno.h>
@@ -19,14 +20,6 @@
 
 #define CLIENT_PREFIX "veristore/%u/"
 #define PREFIX_MAX 64u
-
-static uint64_t now_ms(void)
-{
-	struct timespec t = {0, 0};
-
-	clock_gettime(CLOCK_MONOTONIC, &t);
-	return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
-}
 
 /* --- addresses ---------------------------------------------------------------- */
 
@@ -316,7 +309,7 @@ static enum vs_err ready(int fd, short events, uint64_t end, const atomic_int *s
 {
 	for (;;) {
 		struct pollfd p = {.fd = fd, .events = events};
-		uint64_t now = now_ms();
+		uint64_t now = clock_mono_ms();
 		/* short waits: a signal may come between the look at stop and poll */
 		uint64_t left = now < end ? end - now : 0;
 		int rc = poll(&p, 1, left < 250 ? (int)left : 250);
@@ -327,7 +320,7 @@ static enum vs_err ready(int fd, short events, uint64_t end, const atomic_int *s
 			return VS_OK;
 		if (rc < 0 && errno != EINTR)
 			return VS_ERR_IO_READ;
-		if (rc == 0 && now_ms() >= end)
+		if (rc == 0 && clock_mono_ms() >= end)
 			return VS_ERR_TIMEOUT;
 	}
 }
@@ -338,7 +331,7 @@ enum vs_err admin_send_until(int fd, enum admin_type type, struct bytes payload,
 	uint8_t buf[ADMIN_HEADER + ADMIN_PAYLOAD_MAX];
 	struct admin_header h = {ADMIN_VERSION, (uint16_t)type, (uint32_t)payload.len};
 	size_t len = ADMIN_HEADER + payload.len, put = 0;
-	uint64_t end = now_ms() + ms;
+	uint64_t end = clock_mono_ms() + ms;
 
 	vs_assert(payload.len <= ADMIN_PAYLOAD_MAX);
 	admin_header_encode(&h, buf);
@@ -388,7 +381,7 @@ static enum vs_err receive(int fd, void *buf, size_t len, uint64_t end, const at
 
 enum vs_err admin_receive(int fd, uint32_t ms, const atomic_int *stop, struct admin_frame *out)
 {
-	uint64_t end = now_ms() + ms;
+	uint64_t end = clock_mono_ms() + ms;
 	uint8_t head[ADMIN_HEADER];
 	struct admin_header h;
 	enum vs_err err;

@@ -2,6 +2,7 @@
 
 #include "consensus/net/channel_tcp.h"
 #include "consensus/net/socket_relay.h"
+#include "engine/base/clock.h"
 #include "engine/base/signal_mask.h"
 #include "tools/config/config.h"
 
@@ -67,14 +68,6 @@ uint32_t admin_remote_member_count(const struct admin_remote *r)
 }
 
 /* --- links --- */
-
-static uint64_t now_ms(void)
-{
-	struct timespec t = {0, 0};
-
-	clock_gettime(CLOCK_MONOTONIC, &t);
-	return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
-}
 
 static void move_on(struct admin_remote *r)
 {
@@ -143,7 +136,7 @@ enum vs_err admin_link_open(struct admin_remote *r, const struct admin_remote_ca
 			    uint32_t attempt, struct admin_link **out,
 			    char why[ADMIN_REMOTE_WHY_MAX])
 {
-	const uint64_t end_ms = now_ms() + call->timeout_ms;
+	const uint64_t end_ms = clock_mono_ms() + call->timeout_ms;
 	uint8_t request[ADMIN_PAYLOAD_MAX];
 	struct writer w = writer_of(request, sizeof request);
 	struct admin_link *l;
@@ -159,7 +152,7 @@ enum vs_err admin_link_open(struct admin_remote *r, const struct admin_remote_ca
 		return fail(VS_ERR_NOMEM, "out of memory", why);
 	if (attempt)
 		move_on(r);
-	while ((err = dial_each(r, call->stop, l, why)) == VS_ERR_BUSY && now_ms() < end_ms)
+	while ((err = dial_each(r, call->stop, l, why)) == VS_ERR_BUSY && clock_mono_ms() < end_ms)
 		usleep(PAUSE_MS * 1000);
 	if (!err && !start_relay(l)) {
 		stream_close(&l->stream);
@@ -221,7 +214,7 @@ static enum vs_err await_answer(const struct admin_link *l, const struct admin_r
 enum vs_err admin_remote_call(struct admin_remote *r, const struct admin_remote_call *call,
 			      struct admin_frame *result, char why[ADMIN_REMOTE_WHY_MAX])
 {
-	const uint64_t end_ms = now_ms() + call->timeout_ms;
+	const uint64_t end_ms = clock_mono_ms() + call->timeout_ms;
 
 	for (uint32_t attempt = 0;; attempt++) {
 		struct admin_link *l = NULL;
@@ -242,7 +235,7 @@ enum vs_err admin_remote_call(struct admin_remote *r, const struct admin_remote_
 			 admin_find(answer, "text", ADMIN_TEXT, &f) ? "unknown error" : f.text);
 		if (admin_find(answer, "repeat", ADMIN_NUMBER, &f))
 			return admin_error_of(answer);
-		if (now_ms() >= end_ms)
+		if (clock_mono_ms() >= end_ms)
 			return VS_ERR_TIMEOUT;
 		usleep(PAUSE_MS * 1000);
 	}

@@ -5,6 +5,7 @@
  * A silent connection is abandoned long before the timeout, so that the caller can try a new one.
  * That patience grows after each such failure, and follows the server's delays after a success.
  */
+#include "engine/base/clock.h"
 #include "engine/base/lack.h"
 #include "engine/base/thread.h"
 #include "engine/tier/bucket/bucket_reply.h"
@@ -168,14 +169,6 @@ static size_t receive(char *buf, size_t size, size_t count, void *arg)
 	return len;
 }
 
-static uint64_t now_ms(void)
-{
-	struct timespec now = {0, 0};
-
-	clock_gettime(CLOCK_MONOTONIC, &now);
-	return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
-
 /*
  * Whether the connection has carried data in the request's direction since the last call.  On a
  * slow line, libcurl's counts stand still for seconds: they move by whole buffers and TLS records.
@@ -201,7 +194,7 @@ static int watch_progress(void *arg, curl_off_t down_total, curl_off_t down, cur
 			  curl_off_t up)
 {
 	struct request *r = arg;
-	const uint64_t now = now_ms();
+	const uint64_t now = clock_mono_ms();
 	const bool moved = has_carried_data(r) || (r->body.len ? up != r->up : down != r->down);
 
 	(void)down_total;
@@ -403,7 +396,7 @@ static CURLcode transfer(struct request *r)
 		r->socket = CURL_SOCKET_BAD;
 	r->up = r->down = 0;
 	r->longest_silence_ms = 0;
-	r->heard_ms = now_ms();
+	r->heard_ms = clock_mono_ms();
 	code = curl_easy_perform(r->curl);
 	if (code == CURLE_ABORTED_BY_CALLBACK) {
 		*patience_ms = 4 * r->patience_ms;
@@ -520,7 +513,7 @@ static enum vs_err perform(struct request *r, char *why)
 	mutex_lock(&s->mutex);
 	route = s->route;
 	mutex_unlock(&s->mutex);
-	s3_route_expire(&route, now_ms());
+	s3_route_expire(&route, clock_mono_ms());
 	while ((err = attempt(r, &route, why)) && corrections < CORRECTIONS_MAX &&
 	       correct(r, &route)) {
 		temporary |= r->status == 307;
@@ -528,8 +521,8 @@ static enum vs_err perform(struct request *r, char *why)
 	}
 	if (!corrections || (err && err != VS_ERR_NOENT))
 		return err;
-	if (!temporary && route.direct_ms <= now_ms())
-		route.direct_ms = now_ms() + REUSE_S * 1000;
+	if (!temporary && route.direct_ms <= clock_mono_ms())
+		route.direct_ms = clock_mono_ms() + REUSE_S * 1000;
 	mutex_lock(&s->mutex);
 	if (temporary) {
 		memcpy(route.host, s->route.host, sizeof route.host);
