@@ -133,7 +133,7 @@ mv "$T/trial" "$T/dcopy"
 CL_OPTIONS=tier-key=files.key cl_launch copy tier-grace=2
 vs_wait 120 has_cause tier-shared || fail "the copy is not reported: $(cl_admin 1 health)"
 cl_stop copy
-follow "$(commands bucket-restore.md 'While the original still runs')"
+follow "$(commands backup.md 'While the original still runs')"
 healthy_and_restorable
 
 # Every node is lost, after the upload of a file that no backup has.
@@ -141,8 +141,8 @@ head -c 1M /dev/urandom >"$T/client/later"
 vs_expect 0 '' cl_admin 1 tier flush
 client_stop client
 cl_stop 1 2 3
-vs_expect 3 'add --force' timeout 120 bash -ec "$(commands bucket-restore.md Restore)"
-follow "$(commands bucket-restore.md Restore | tail -n 1) --force"
+vs_expect 3 'add --force' timeout 120 bash -ec "$(commands backup.md 'Restoring from the tier')"
+follow "$(commands backup.md 'Restoring from the tier' | tail -n 1) --force"
 DATA=$T/new MNT=$T/m1
 vs_wait 120 vs_admin health >/dev/null || fail "$(vs_admin health)"
 vs_remount tier-key=files.key
