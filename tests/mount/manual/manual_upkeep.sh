@@ -40,7 +40,7 @@ as_installed() # ID COMMAND...
 
 start_installed() # ID
 {
-	as_installed "$1" cl_start "$1" "$(tls_files "node-$1"),$TIER"
+	as_installed "$1" cl_start "$1" "$(tls_files "node-$1"),$TIER,http=$CL_IP:947$1"
 }
 
 mount_client()
@@ -50,7 +50,7 @@ mount_client()
 
 ssh() # HOST COMMAND...
 {
-	local id=${MACHINE[$1]} # apt-get and systemctl use it
+	local id=${MACHINE[$1]} # apt-get, curl and systemctl use it
 	as_installed "$id" eval "$(on_machine "$@")"
 }
 
@@ -58,6 +58,11 @@ apt-get()
 {
 	touch "$T/upgraded$id"
 	PATH=$VS_BIN:$PATH
+}
+
+curl()
+{
+	command curl "${@/127.0.0.1:9470/$CL_IP:947$id}"
 }
 
 systemctl()
@@ -182,7 +187,7 @@ says() # DIRECTORY TEXT
 	[[ $(veristore-admin -s "$T/$1" health) == *"$2"* ]]
 }
 
-need openssl
+need openssl curl
 vs_mount "s3=$(cl_addr 9),segment=4M"
 mkdir "$MNT/bucket" "$T/pki" "$T/delta"
 eval "$(vs_admin key create tier --user "$UID" --env)"
