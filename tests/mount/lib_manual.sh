@@ -2,6 +2,7 @@
 # Runs the commands of the manual on this machine; sourced after lib_cluster.sh.
 #
 #   follow PAGE BLOCK   run the commands behind the comment <!-- BLOCK --> in docs/PAGE.md
+#   block PAGE BLOCK    print them
 #
 # A host of the manual has the address, data directory and mount of the node in MACHINE, and the
 # identity file $T/identityID.  A case may redefine ssh.
@@ -27,14 +28,18 @@ ssh() # [-t] HOST COMMAND...
 	timeout 120 bash -c "$(on_machine "$@")"
 }
 
+block() # PAGE BLOCK
+{
+	awk -v mark="<!-- $2 -->" '$0 == mark {on = 1; next} on && /^    / {print; seen = 1; next}
+		on && seen {exit} END {exit !seen}' "$SRC/docs/$1.md"
+}
+
 follow() # PAGE BLOCK
 {
 	local text host script=
 	for host in "${!MACHINE[@]}"; do
 		script+="s/${host#root@}:7000/$(cl_addr "${MACHINE[$host]}")/g;"
 	done
-	text=$(awk -v mark="<!-- $2 -->" '$0 == mark {on = 1; next} on && /^    / {print; seen = 1; next}
-		on && seen {exit}' "$SRC/docs/$1.md" | sed "$script /; do\$/!s/\$/ || fail 'a command of $2 fails'/")
-	[ -n "$text" ] || fail "$1.md has no block $2"
-	eval "$text"
+	text=$(block "$1" "$2") || fail "$1.md has no block $2"
+	eval "$(sed "$script /; do\$/!s/\$/ || fail 'a command of $2 fails'/" <<<"$text")"
 }

@@ -1,33 +1,31 @@
-# "Three nodes" of the tutorial; then the README's commands for three machines, with local
-# addresses and paths.
-SECTION='Three nodes'
-MIN_COMMANDS=10
-# another test may be at the same ports
-EDIT="s/@127.0.0.1/@127.$((RANDOM % 250 + 1)).$((RANDOM % 250 + 1)).9/g"
-. "$(dirname "$0")/readme.sh"
+#!/bin/bash
+# The README's commands for three machines, and the manual's for remote administration.
+# shellcheck disable=SC2029 # ssh is a function here
+# shellcheck source=tests/mount/lib.sh
+. "$(dirname "$0")/../lib.sh"
+# shellcheck source=tests/mount/lib_cluster.sh
 . "$SRC/tests/mount/lib_cluster.sh"
+# shellcheck source=tests/mount/lib_manual.sh
+. "$SRC/tests/mount/lib_manual.sh"
 
-# block NAME: the lines of the README behind the mark <!-- NAME -->
-block()
+type_on() # HOST BLOCK: commands of the README that the reader types on that machine
 {
-	awk -v mark="<!-- $1 -->" '
-	$0 == mark {on = 1; next}
-	on && /^    / {print substr($0, 5); seen = 1; next}
-	on && seen {exit}' "$SRC/README.md"
+	local commands
+	commands=$(block ../README "$2") || fail "the README has no block $2"
+	ssh "root@$1" "set -e; $commands" || fail "a command of $2 fails on $1"
 }
 
-mkdir "$T/tls" && cd "$T/tls" || exit 1
-block certificates |
-	sed "s/alpha:7000/$(cl_addr 1)/; s/beta:7000/$(cl_addr 2)/; s/gamma:7000/$(cl_addr 3)/" >"$T/certificates.sh"
-[ -s "$T/certificates.sh" ] || fail "no certificates in the README"
-sh -e "$T/certificates.sh" >"$T/out" 2>&1 || fail "certificates: $(cat "$T/out")"
-for n in 1 2 3; do
-	block machine | sed "s|/etc/veristore/identity|$T/tls/node-$n.identity|
-		s|/srv/veristore|$T/d$n|; s|/mnt/files|$T/t$n|" >"$T/start.sh"
-	grep -q identity= "$T/start.sh" || fail "no command for machine $n"
-	sh -e "$T/start.sh" >"$T/out" 2>&1 || fail "machine $n: $(cat "$T/out")"
+mkdir "$T/pki" && cd "$T/pki" || exit 1
+follow ../README certificates
+follow ../README identities
+for host in alpha beta gamma; do
+	type_on $host machine
 done
-block check | sed "s|/mnt/files|$T/t1|" >"$T/check.sh"
-vs_expect 0 leader sh -e "$T/check.sh"
-[ "$(cat "$T/t3/hello")" = hello ] || fail "no read with TLS"
-exit 0
+vs_expect 0 leader type_on alpha check
+[ "$(cat "$T/m3/hello")" = hello ] || fail "no read with TLS"
+
+vs_wait 60 cl_admin 1 health >"$T/out" || fail "$(tail -n1 "$T/out")"
+follow tls admin
+vs_expect 0 '' veristore-admin cert --client delta
+follow tls revoke-file
+vs_expect 3 revoked veristore-admin --identity admin-ann.identity cert --client delta

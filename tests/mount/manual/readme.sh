@@ -1,17 +1,13 @@
-# Run each command of one SECTION of docs/tutorial.md and compare its output with the page.
-# "..." matches any text, or any lines if it stands alone.  EDIT is a sed script for the commands.
-
-# ten thousand fsyncs would take minutes on a slow disk, and are not the point here
-if [ "$(df -k --output=avail /dev/shm 2>/dev/null | tail -n 1)" -gt 4000000 ] 2>/dev/null; then
-	TMPDIR=/dev/shm
-fi
+#!/bin/bash
+# Run each command of docs/tutorial.md and compare its output with the page.
+# "..." matches any text, or any lines if it stands alone.
+# shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/../lib.sh"
 
 # Commands and their output, one file each: 001.cmd 001.want 002.cmd ...
 mkdir "$T/steps"
-awk -v dir="$T/steps" -v section="## ${SECTION:-One node}" '
-/^## / {on = index($0, section) == 1}
-!on || !/^    / {next}
+awk -v dir="$T/steps" '
+!/^    / {next}
 {line = substr($0, 5)}
 line ~ /^\$ / {
 	file = sprintf("%s/%03d", dir, ++n)
@@ -21,7 +17,7 @@ line ~ /^\$ / {
 }
 line ~ /^> / {print substr(line, 3) >(file ".cmd"); next}
 {print line >(file ".want")}' "$SRC/docs/tutorial.md"
-[ "$(ls "$T/steps" | wc -l)" -gt "${MIN_COMMANDS:-60}" ] || fail "the tutorial was not found"
+[ -e "$T/steps/030.cmd" ] || fail "the tutorial was not found"
 
 # Whether the lines of file $1 are those of file $2 with its dots.
 like()
@@ -52,10 +48,12 @@ make()
 	:
 }
 
+# another test may be at the same ports
+address=127.$((RANDOM % 250 + 1)).$((RANDOM % 250 + 1)).9
 export TMPDIR=$T
 cd "$SRC" || exit 1
 for step in "$T"/steps/*.cmd; do
-	command=$(sed "${EDIT:-}" "$step")
+	command=$(sed "s/127\.0\.0\.1/$address/g" "$step")
 	eval "$command" >"$T/out" 2>&1 </dev/null || fail "\$ $command: $(cat "$T/out")"
 	like "$T/out" "${step%.cmd}.want" ||
 		fail "\$ $command
