@@ -165,6 +165,16 @@ $(OBJ)/tools/daemon/http_page.o: $(wildcard tools/daemon/status_page.*)
 $(B)/veristore-admin: $(OBJ)/tools/admin/main.o
 $(B)/veristore-csi: $(OBJ)/tools/csi/main.o
 $(B)/veristore-bench: $(call objs,$(wildcard tests/bench/*.c))
+# The daemon as a later release might be, for mount/supervise_layout.  Only the sources that depend
+# on the changed layouts are compiled again.
+$(B)/veristore-next: $(OBJ)/tools/daemon/main.o $(B)/libtools.a $(B)/libfs.a $(LOW)
+	@mkdir -p $(B)/next/fs/state $(B)/next/fs/fuse
+	@sed '/^struct ledger_file {/a uint64_t later;' fs/state/ledger.h >$(B)/next/fs/state/ledger.h
+	@sed '/^struct journal {/a uint64_t later;' fs/fuse/journal.h >$(B)/next/fs/fuse/journal.h
+	@! cmp -s fs/state/ledger.h $(B)/next/fs/state/ledger.h && ! cmp -s fs/fuse/journal.h $(B)/next/fs/fuse/journal.h
+	$(call show,LD,$@)$(CC) -iquote $(B)/next $(STD) $(FUSE_CFLAGS) $(LINK_FLAGS) -o $@ \
+		$$(grep -lE 'ledger_(entry|file)|[>&]journal\b' $(SRC_fs) $(SRC_tools)) $^ $(TOOL_LIBS) $(LIBS)
+tests: $(B)/veristore-next
 $(MANUAL): $(OBJ)/tools/manual/main.o
 $(S3_LOAD): $(OBJ)/tests/s3/load.o
 $(PRELOADS): $(B)/%.so: tests/preload/%.c

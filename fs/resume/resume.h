@@ -10,7 +10,8 @@
  *        have seen what was lost.  It keeps a lock only if the store has had that lock without a
  *        break; else the lock is lost (V17).
  *
- * A planned restart is a crash at a moment at which nothing is unsaved.
+ * A planned restart is a crash at a moment at which nothing is unsaved.  The next worker, which may
+ * be of another build, then has only what tools/supervise/mount_state.c lists.
  *
  * Thread rule: thread-safe, unless a function says otherwise.
  */

@@ -5,6 +5,7 @@
 #include "engine/base/signal_mask.h"
 #include "engine/base/worker.h"
 #include "fs/state/redo.h"
+#include "tools/supervise/mount_state.h"
 
 #include <fcntl.h>
 #include <poll.h>
@@ -17,6 +18,7 @@
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #define POLL_MS 50u
@@ -26,6 +28,7 @@ enum course { RUNNING, RESTARTING, ENDING };
 
 static struct supervision *shared;
 static int to_supervisor;
+static FILE *list; /* or NULL */
 static bool resumes;
 static atomic_bool serves;
 static _Atomic enum course course;
@@ -82,18 +85,99 @@ static bool start_stand_in(void)
 	return !err;
 }
 
-bool supervised_attach(void)
+/* A hash of its size and its first bytes, which in a program include the build id.  0: unknown. */
+static uint64_t identify_file(const char *path)
 {
-	struct supervision *memory = NULL;
+	const int fd = path ? open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK) : -1;
+	uint8_t head[HEAD_BYTES];
+	struct stat st;
+	const ssize_t len = fd < 0 || fstat(fd, &st) ? -1 : read(fd, head, sizeof head);
+
+	if (fd >= 0)
+		close(fd);
+	return len < 0 ? 0 : checksum_xxh3(head, (size_t)len) + (uint64_t)st.st_size;
+}
+
+static void tell(enum supervision_event event)
+{
+	const struct supervision_message message = {.event = (char)event};
+
+	if (shared)
+		(void)!send(to_supervisor, &message, sizeof message, MSG_NOSIGNAL);
+}
+
+/* Unlike a version, it tells builds apart without anybody's care. */
+static uint32_t own_stamp(void)
+{
+	return (uint32_t)identify_file("/proc/self/exe") | 1u << 31;
+}
+
+static bool has_own_layout(const struct supervision *memory)
+{
 	struct stat st;
 
-	if (!getenv(SUPERVISION_VARIABLE))
-		return true;
-	unsetenv(SUPERVISION_VARIABLE);
-	if (!fstat(SUPERVISION_FD_MEMORY, &st) && st.st_size == sizeof *memory)
-		memory = supervised_map(SUPERVISION_FD_MEMORY);
-	if (!memory || memory->version != SUPERVISION_VERSION)
+	return !fstat(SUPERVISION_FD_MEMORY, &st) && st.st_size == sizeof *memory &&
+	       (memory->version == SUPERVISION_VERSION || memory->version == own_stamp());
+}
+
+static _Noreturn void write_list(struct supervision *memory)
+{
+	FILE *f = has_own_layout(memory) ? fdopen(SUPERVISION_FD_LIST, "w") : NULL;
+
+	if (!f || fseek(f, 0, SEEK_SET) || ftruncate(SUPERVISION_FD_LIST, 0) ||
+	    !mount_state_write(&memory->journal, &memory->ledger, f))
+		_exit(EXIT_FAILURE);
+	shared = memory;
+	to_supervisor = SUPERVISION_FD_SOCKET;
+	tell(SUPERVISION_WRITTEN);
+	_exit(EXIT_SUCCESS);
+}
+
+static bool read_list(struct supervision *memory)
+{
+	if (!list || fseek(list, 0, SEEK_END) || ftell(list) <= 0)
 		return false;
+	rewind(list);
+	memory->version = 0;
+	if (ftruncate(SUPERVISION_FD_MEMORY, SUPERVISION_HEAD_BYTES) ||
+	    ftruncate(SUPERVISION_FD_MEMORY, sizeof *memory) ||
+	    !mount_state_read(list, &memory->journal, &memory->ledger))
+		return false;
+	memory->version = own_stamp();
+	return true;
+}
+
+/* Call before the first request is served, which outdates it. */
+static void discard_list(void)
+{
+	if (!list)
+		return;
+	vs_assert(!ftruncate(SUPERVISION_FD_LIST, 0));
+	fclose(list);
+	list = NULL;
+}
+
+bool supervised_attach(void)
+{
+	const char *order = getenv(SUPERVISION_VARIABLE);
+	struct supervision *memory;
+
+	if (!order)
+		return true;
+	memory = supervised_map(SUPERVISION_FD_MEMORY);
+	if (!memory)
+		return false;
+	if (strstr(order, SUPERVISION_WRITE_LIST))
+		write_list(memory);
+	if (strstr(order, SUPERVISION_HAS_LIST) &&
+	    (fcntl(SUPERVISION_FD_LIST, F_SETFD, FD_CLOEXEC) ||
+	     !(list = fdopen(SUPERVISION_FD_LIST, "r"))))
+		return false;
+	if (!has_own_layout(memory) && !read_list(memory))
+		return false;
+	if (strstr(order, SUPERVISION_KILLED))
+		journal_reset_repeats(&memory->journal);
+	unsetenv(SUPERVISION_VARIABLE);
 	if (memory->crashes != memory->crashes_before)
 		memory->options.proposed = 0;
 	supervised_begin(memory, SUPERVISION_FD_SOCKET);
@@ -112,7 +196,7 @@ const char *supervised_options(void)
 bool supervised_succeed(struct config *config)
 {
 	vs_assert(resumes);
-	for (int fd = SUPERVISION_FD_DEVICE; fd < SUPERVISION_FDS; fd++)
+	for (int fd = SUPERVISION_FD_DEVICE; fd <= SUPERVISION_FD_SOCKET; fd++)
 		(void)fcntl(fd, F_SETFD, FD_CLOEXEC);
 	(void)fcntl(SUPERVISION_FD_DEVICE, F_SETFL, 0); /* see journal_refuse */
 	(void)prctl(PR_SET_NAME, "veristore");          /* fexecve names it after a descriptor */
@@ -142,19 +226,6 @@ const char *supervised_program(void)
 	return supervised_memory() ? getenv(SUPERVISION_PROGRAM) : NULL;
 }
 
-/* A hash of its size and its first bytes, which in a program include the build id.  0: unknown. */
-static uint64_t identify_file(const char *path)
-{
-	const int fd = path ? open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK) : -1;
-	uint8_t head[HEAD_BYTES];
-	struct stat st;
-	const ssize_t len = fd < 0 || fstat(fd, &st) ? -1 : read(fd, head, sizeof head);
-
-	if (fd >= 0)
-		close(fd);
-	return len < 0 ? 0 : checksum_xxh3(head, (size_t)len) + (uint64_t)st.st_size;
-}
-
 bool supervised_program_has_failed(void)
 {
 	const uint64_t installed = identify_file(supervised_program());
@@ -181,7 +252,8 @@ bool supervised_is_taking_over(void)
 void supervised_serve(int device)
 {
 	_Alignas(struct cmsghdr) char control[CMSG_SPACE(2 * sizeof(int))] = {0};
-	struct msghdr m = {.msg_iov = &(struct iovec){&(char){SUPERVISION_SERVING}, 1},
+	struct supervision_message message = {.event = SUPERVISION_SERVING};
+	struct msghdr m = {.msg_iov = &(struct iovec){&message, sizeof message},
 			   .msg_iovlen = 1,
 			   .msg_control = control,
 			   .msg_controllen = sizeof control};
@@ -190,6 +262,7 @@ void supervised_serve(int device)
 
 	if (!shared)
 		return;
+	message.minor = minor(shared->journal.device);
 	fds[1] = open("/proc/self/exe", O_PATH | O_CLOEXEC);
 	c->cmsg_level = SOL_SOCKET;
 	c->cmsg_type = SCM_RIGHTS;
@@ -199,18 +272,13 @@ void supervised_serve(int device)
 		_exit(EXIT_FAILURE);
 	if (fds[1] >= 0)
 		close(fds[1]);
+	discard_list();
 	if (shared->crashes == shared->crashes_before)
 		shared->tried_program = 0;
 	if (shared->options.proposed)
 		shared->options.working = shared->options.proposed;
 	shared->options.proposed = 0;
 	serves = true;
-}
-
-static void tell(enum supervision_event event)
-{
-	if (shared)
-		(void)!send(to_supervisor, &(char){(char)event}, 1, MSG_NOSIGNAL);
 }
 
 void supervised_note_signal(void)

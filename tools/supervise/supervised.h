@@ -12,7 +12,10 @@
 struct supervision *supervised_map(int fd);
 /* In the first worker. */
 void supervised_begin(struct supervision *memory, int socket);
-/* Call first.  A later worker maps the memory.  False: that has another version. */
+/*
+ * Call first.  A later worker maps the memory, or builds it from the list.  False: it can use
+ * neither.  A process that is only to write the list exits here.
+ */
 bool supervised_attach(void);
 /* What replaces the -o arguments of this process since a reload; or NULL. */
 const char *supervised_options(void);

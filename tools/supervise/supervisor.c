@@ -18,7 +18,6 @@
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
-#include <sys/sysmacros.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -33,11 +32,12 @@
 
 struct supervisor {
 	const struct supervisor_config *config;
-	struct supervision *shared;
+	struct supervision *shared; /* only its head is used */
 	char installed[MOUNTINFO_PATH_MAX], directory[MOUNTINFO_PATH_MAX];
-	int memory, signals;
-	int device;  /* -1 before the first worker serves, and once the mount ends */
-	int program; /* of the last worker that served */
+	int memory, list, signals;
+	uint32_t minor; /* of the mount's device */
+	int device;     /* -1 before the first worker serves, and once the mount ends */
+	int program;    /* of the last worker that served */
 	struct watchdog *watchdog;
 	sigset_t old_mask;
 	int stop_signal;     /* 0: none has come */
@@ -48,6 +48,7 @@ struct supervisor {
 	pid_t pid; /* -1: it could not be created */
 	int socket;
 	uint64_t serving_ns; /* since when; 0: not yet */
+	bool has_written;    /* the list */
 };
 
 /* Workers rotate the log file, so it is opened for each line. */
@@ -69,6 +70,7 @@ static bool fork_worker(struct supervisor *s)
 	int pair[2];
 
 	s->serving_ns = 0;
+	s->has_written = false;
 	s->pid = s->socket = -1;
 	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair))
 		return false;
@@ -83,21 +85,22 @@ static bool fork_worker(struct supervisor *s)
 	return true;
 }
 
-static _Noreturn void execute(const struct supervisor *s, bool installed)
+static _Noreturn void execute(const struct supervisor *s, bool installed, const char *order)
 {
-	int fds[] = {s->device, s->memory, s->socket};
+	int fds[] = {s->device, s->memory, s->socket, s->list};
+	const int count = SUPERVISION_FDS - SUPERVISION_FD_DEVICE;
 	const int program = fcntl(s->program, F_DUPFD_CLOEXEC, SUPERVISION_FDS);
 	char text[MOUNTINFO_PATH_MAX + 128];
 
-	for (int n = 0; n < 3; n++)
+	for (int n = 0; n < count; n++)
 		fds[n] = fcntl(fds[n], F_DUPFD_CLOEXEC, SUPERVISION_FDS);
-	for (int n = 0; n < 3; n++)
+	for (int n = 0; n < count; n++)
 		if (dup2(fds[n], SUPERVISION_FD_DEVICE + n) < 0)
 			_exit(EXIT_CANNOT_START);
 	/* For relative paths in the options.  Nobody answers on the mount now. */
 	if (!mountinfo_below(s->directory, s->shared->mountpoint))
 		(void)!chdir(s->directory);
-	setenv(SUPERVISION_VARIABLE, "1", 1);
+	setenv(SUPERVISION_VARIABLE, order, 1);
 	if (installed || program < 0)
 		execv(s->installed, s->config->argv);
 	else
@@ -120,7 +123,7 @@ static void note_serving(struct supervisor *s, int device, int program)
 		return;
 	}
 	s->device = device;
-	s->watchdog = watchdog_start(minor(s->shared->journal.device));
+	s->watchdog = watchdog_start(s->minor);
 	presence_supervise(s->shared->session);
 	s->config->ready();
 }
@@ -129,8 +132,8 @@ static void note_serving(struct supervisor *s, int device, int program)
 static bool receive(struct supervisor *s)
 {
 	_Alignas(struct cmsghdr) char control[CMSG_SPACE(2 * sizeof(int))];
-	char event;
-	struct msghdr m = {.msg_iov = &(struct iovec){&event, 1},
+	struct supervision_message message;
+	struct msghdr m = {.msg_iov = &(struct iovec){&message, sizeof message},
 			   .msg_iovlen = 1,
 			   .msg_control = control,
 			   .msg_controllen = sizeof control};
@@ -142,11 +145,14 @@ static bool receive(struct supervisor *s)
 	if (CMSG_FIRSTHDR(&m))
 		memcpy(fds, CMSG_DATA(CMSG_FIRSTHDR(&m)),
 		       CMSG_FIRSTHDR(&m)->cmsg_len - CMSG_LEN(0));
-	if (event == SUPERVISION_SERVING) {
+	if (message.event == SUPERVISION_SERVING) {
+		s->minor = message.minor;
 		note_serving(s, fds[0], fds[1]);
-	} else if (event == SUPERVISION_SIGNALLED) {
+	} else if (message.event == SUPERVISION_WRITTEN) {
+		s->has_written = true;
+	} else if (message.event == SUPERVISION_SIGNALLED) {
 		s->stop_signal = SIGTERM;
-	} else if (event == SUPERVISION_ENDING && s->device >= 0) {
+	} else if (message.event == SUPERVISION_ENDING && s->device >= 0) {
 		close(s->device);
 		s->device = -1;
 		s->config->ending();
@@ -227,8 +233,7 @@ static _Noreturn void finish(const struct supervisor *s, int status)
 	struct mountinfo m;
 
 	if (s->stop_signal && s->device >= 0 && !is_unmounted(s) &&
-	    mountinfo_veristore(s->shared->mountpoint, &m) &&
-	    m.minor == minor(s->shared->journal.device))
+	    mountinfo_veristore(s->shared->mountpoint, &m) && m.minor == s->minor)
 		(void)s->config->unmount(m.point);
 	if (status)
 		watchdog_abort(s->watchdog);
@@ -259,8 +264,6 @@ static void note_end(struct supervisor *s, int status)
 		finish(s, EXIT_GAVE_UP);
 	}
 	s->shared->crashes++;
-	if (!exited && code == SIGKILL)
-		journal_reset_repeats(&s->shared->journal);
 	if (s->serving_ns && (code == SIGKILL || opstats_now_ns() - s->serving_ns > STABLE_NS))
 		s->failures = 0;
 	else if (++s->failures == FAILURES_MAX) {
@@ -274,6 +277,21 @@ static void note_end(struct supervisor *s, int status)
 	snprintf(text, sizeof text, "%s; starting another", how);
 	say(s, LOG_ID_WORKER_ENDED, text);
 	usleep(s->failures ? (s->failures - 1) * BACKOFF_US : 0);
+}
+
+/* Have the program of the last worker write the list.  False: that program has to go on. */
+static bool write_list(struct supervisor *s)
+{
+	int status;
+
+	if (fork_worker(s))
+		execute(s, false, SUPERVISION_WRITE_LIST);
+	status = await_worker(s);
+	if (s->has_written)
+		s->shared->version = 0;
+	else
+		note_end(s, status);
+	return s->has_written;
 }
 
 static bool prepare(struct supervisor *s)
@@ -293,7 +311,9 @@ static bool prepare(struct supervisor *s)
 		*s->directory = 0;
 	s->signals = signalfd(-1, &set, SFD_CLOEXEC);
 	s->memory = memfd_create("veristore-supervision", MFD_CLOEXEC);
-	if (s->signals < 0 || s->memory < 0 || ftruncate(s->memory, sizeof *s->shared) ||
+	s->list = memfd_create("veristore-mount-state", MFD_CLOEXEC);
+	if (s->signals < 0 || s->memory < 0 || s->list < 0 ||
+	    ftruncate(s->memory, sizeof *s->shared) ||
 	    mountinfo_absolute((const char *)getauxval(AT_EXECFN), s->installed) ||
 	    setenv(SUPERVISION_PROGRAM, s->installed, 1))
 		return false;
@@ -316,19 +336,25 @@ void supervisor_run(const struct supervisor_config *config)
 		sigprocmask(SIG_SETMASK, &s.old_mask, NULL);
 		close(s.signals);
 		close(s.memory);
+		close(s.list);
 		supervised_begin(s.shared, s.socket);
 		return;
 	}
 	for (uint32_t restarts = 0;;) {
 		const int status = await_worker(&s);
-		const bool planned = s.shared->restarts != restarts && s.device >= 0;
+		const bool was_killed = WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL;
+		bool planned = s.shared->restarts != restarts && s.device >= 0;
 
 		restarts = s.shared->restarts;
-		if (planned)
+		if (planned) {
 			s.failures = 0;
-		else
+			planned = write_list(&s);
+		} else {
 			note_end(&s, status);
+		}
 		if (fork_worker(&s))
-			execute(&s, planned);
+			execute(&s, planned,
+				was_killed ? SUPERVISION_HAS_LIST SUPERVISION_KILLED
+					   : SUPERVISION_HAS_LIST);
 	}
 }
