@@ -9,6 +9,7 @@
 #include "fs/fs.h"
 #include "fs/ops/whole.h"
 #include "fs/record/date.h"
+#include "fs/record/delegation.h"
 #include "fs/record/quota.h"
 #include "fs/record/space.h"
 
@@ -78,7 +79,11 @@ bool files_has_leader(struct fs *fs)
 
 enum vs_err files_catch_up(struct fs *fs)
 {
-	return vfs_fresh(fs);
+	const enum vs_err err = vfs_fresh(fs);
+
+	if (!err)
+		delegation_catch_up(fs);
+	return err;
 }
 
 /* --- reading --- */

@@ -141,7 +141,7 @@ enum vs_err lock_check_lost(struct fs *fs, uint64_t id)
 	const uint32_t closes = t ? t->lost_closes : 0;
 	uint64_t until_ms;
 
-	if (delegation_refuses_changes(fs))
+	if (id && delegation_refuses_changes(fs, id))
 		return VS_ERR_LOST;
 	/* The last close may have returned already.  A later one must not let this change pass. */
 	while (find_lost(t, any, id, &until_ms, NULL)) {

@@ -1,5 +1,6 @@
 #include "fs/record/atime.h"
 
+#include "fs/record/delegation.h"
 #include "fs/record/record_int.h"
 
 #define DAY_NS (86400 * INT64_C(1000000000))
@@ -66,7 +67,7 @@ static enum vs_err VS_MUST_USE write_atimes(struct fs *fs, struct inode *const *
 		struct key k;
 
 		key_u64(&k, KEY_OBJECT, v[n]->id);
-		if (at)
+		if (at && !delegation_is_foreign(fs, v[n]->id)) /* it is not worth a wait */
 			txn_max(&t, &k, OBJECT_OFF_ATIME, at);
 	}
 	err = txn_is_empty(&t) ? VS_OK : record_propose(fs, &t, NULL, NULL);

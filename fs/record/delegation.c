@@ -87,12 +87,36 @@ static uint64_t date_ns(void *fs)
 
 /* --- giving back --- */
 
-enum vs_err delegation_flush(struct fs *fs)
+enum vs_err delegation_sync(struct fs *fs, uint64_t id)
 {
 	struct delegations *all = delegations_of(fs);
 	const enum vs_err err = all ? queue_await(all->queue, queue_end(all->queue)) : VS_OK;
 
-	return !err && delegation_refuses_changes(fs) ? VS_ERR_LOST : err;
+	if (err && (err != VS_ERR_LOST || !id))
+		return err;
+	/* An fsync of the mount point stands for all volumes. */
+	return delegation_refuses_changes(fs, id == OBJECT_ROOT ? 0 : id) ? VS_ERR_LOST : VS_OK;
+}
+
+enum vs_err delegation_flush(struct fs *fs)
+{
+	return delegation_sync(fs, 0);
+}
+
+void delegation_catch_up(struct fs *fs)
+{
+	struct delegations *all = delegations_of(fs);
+	uint64_t presence;
+	bool is_covered;
+
+	if (!all || !queue_has_changes(all->queue))
+		return;
+	presence = replica_lease_covers(fs->replica, 0).presence;
+	mutex_lock(&all->mutex);
+	is_covered = !all->has_strays && delegations_are_current(all, presence);
+	mutex_unlock(&all->mutex);
+	if (!is_covered)
+		(void)!delegation_flush(fs); /* reads go on without space (P7) */
 }
 
 /* Empty the table, if it is outdated or in any case.  Returns whether keys are left over. */
@@ -305,9 +329,9 @@ bool delegation_is_idle(struct fs *fs)
 	return idle;
 }
 
-bool delegation_refuses_changes(struct fs *fs)
+bool delegation_refuses_changes(struct fs *fs, uint64_t id)
 {
-	return delegations_of(fs) && queue_refuses_changes(delegations_of(fs)->queue);
+	return delegations_of(fs) && queue_refuses_changes(delegations_of(fs)->queue, id);
 }
 
 /* --- life cycle --- */

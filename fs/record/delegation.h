@@ -45,12 +45,16 @@ enum vs_err VS_MUST_USE delegation_propose(struct fs *fs, const struct txn *t,
 bool delegation_is_held(struct fs *fs, uint64_t id);
 /* Wait until all that is queued is durable.  VS_ERR_NO_QUORUM, VS_ERR_LOST. */
 enum vs_err VS_MUST_USE delegation_flush(struct fs *fs);
-/* The same, and give all delegations back. */
+/* The same for an fsync of object id, to which only the losses in its volume matter. */
+enum vs_err VS_MUST_USE delegation_sync(struct fs *fs, uint64_t id);
+/* As delegation_flush, and give all delegations back. */
 enum vs_err VS_MUST_USE delegation_end_all(struct fs *fs);
+/* Call after a barrier.  Store a queue that has outlasted its delegations: nobody can recall it. */
+void delegation_catch_up(struct fs *fs);
 /* Whether nothing is delegated or queued. */
 bool delegation_is_idle(struct fs *fs);
 /* As queue_refuses_changes. */
-bool delegation_refuses_changes(struct fs *fs);
+bool delegation_refuses_changes(struct fs *fs, uint64_t id);
 
 /* Another mount recalls the object.  Does not block. */
 void delegation_answer(struct fs *fs, uint64_t id);

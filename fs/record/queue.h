@@ -10,7 +10,8 @@
  * without an answer is simply sent again.  The ledger keeps both batches for the next worker.
  *
  * Delegations make a batch's conditions hold.  They can fail only after an absence, in which
- * another mount has changed the same keys.  Then the queue is *lost*.
+ * another mount has changed the same keys.  Then the queue is *lost*.  Its changes are all in one
+ * volume, so that no other is concerned.
  *
  * Thread rule: thread-safe, but queue_add needs one caller at a time.  No claim is taken.
  */
@@ -43,9 +44,11 @@ enum vs_err VS_MUST_USE queue_scan(struct queue *q, const struct key *prefix,
 /* Whether the key has a queued change. */
 bool queue_has_key(struct queue *q, const struct key *k);
 
+/* An object that t names, other than by its delegation; or 0. */
+uint64_t queue_subject(const struct txn *t);
 /*
  * Add t, whose keys nobody else changes.  outcome may be NULL.  VS_ERR_COND, and the errors of a
- * read.  VS_ERR_BUSY: there is no room before *ticket is stored.
+ * read.  VS_ERR_BUSY: there is no room, or another volume's changes, before *ticket is stored.
  */
 enum vs_err VS_MUST_USE queue_add(struct queue *q, const struct txn *t, struct outcome *outcome,
 				  struct queue_ticket *ticket);
@@ -66,10 +69,11 @@ bool queue_has_changes(struct queue *q);
 /* How often the queue was lost. */
 uint64_t queue_losses(struct queue *q);
 /*
- * Whether programs may change nothing.  A lost new file may have been a lock, so that lasts until
- * all of them are closed.  After lost changes that no close has to report, it lasts for good.
+ * Whether programs may change nothing in the volume of object id, or with 0 in some volume.  A lost
+ * new file may have been a lock, so that lasts until all of them are closed.  After lost changes
+ * that no close has to report, it lasts for good.
  */
-bool queue_refuses_changes(struct queue *q);
+bool queue_refuses_changes(struct queue *q, uint64_t id);
 /* Whether the file is one of those. */
 bool queue_has_lost(struct queue *q, uint64_t id);
 

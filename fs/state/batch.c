@@ -134,9 +134,9 @@ bool batch_next_record(struct batch *b, uint32_t *position, struct batch_record 
 		const struct entry *e = b->entry[(*position)++];
 
 		if (e->condition == TXN_IF_VALUE && *(const uint8_t *)e->key.p == KEY_OBJECT) {
-			*out = (struct batch_record){key_id(e->key), e->former,
-						     e->change == TXN_PUT ? e->value : NULL,
-						     e->former_len, e->len};
+			*out = (struct batch_record){
+				key_id(e->key), e->former, e->change == TXN_PUT ? e->value : NULL,
+				e->former_len,  e->len,    e->change == TXN_DEL};
 			return true;
 		}
 	}

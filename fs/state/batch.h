@@ -44,6 +44,7 @@ struct batch_record {
 	uint64_t id;
 	uint8_t *former, *value; /* value is NULL unless the batch puts it */
 	size_t former_len, value_len;
+	bool is_removed;
 };
 /* *position is 0 at first.  False: there is no further one. */
 bool batch_next_record(struct batch *b, uint32_t *position, struct batch_record *out);

@@ -55,7 +55,7 @@ static bool has_succeeded(struct call *u, enum vs_err err)
 
 	/* After the loss of its queue, a mount may report what that has left instead of the loss.
 	 */
-	if ((err == VS_ERR_EXIST || err == VS_ERR_NOENT) && delegation_refuses_changes(u->fs))
+	if ((err == VS_ERR_EXIST || err == VS_ERR_NOENT) && delegation_refuses_changes(u->fs, 0))
 		err = VS_ERR_LOST;
 	is_known = group_is_write_answer(u, err);
 

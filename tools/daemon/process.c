@@ -129,9 +129,10 @@ static void log_lost_queue(bool for_good)
 	logfile(LOG_ID_QUEUE_LOST,
 		"queued changes are lost, because another mount has changed the same files or "
 		"space has run out; %s",
-		for_good ? "this mount refuses all changes: mount again, and repeat the work since "
-			   "the last fsync"
-			 : "this mount refuses changes until the lost files are closed");
+		for_good ? "this mount refuses all changes in their volume: mount again, and "
+			   "repeat the work since the last fsync"
+			 : "this mount refuses changes in their volume until the lost files are "
+			   "closed");
 }
 
 struct fs_config process_fs_config(const struct process *p)
