@@ -63,6 +63,7 @@ struct replica_cover sublease_covers(struct replica *r, uint64_t id)
 
 		cover.until_ms = c->lease.valid_ms;
 		cover.presence = c->attachment.generation;
+		cover.lease = c->lease.id;
 		if (g) {
 			cover.object = g->cover & WIRE_COVER_OBJECT;
 			cover.names = g->cover & WIRE_COVER_NAMES;

@@ -186,6 +186,7 @@ struct replica_cover {
 	uint64_t until_ms; /* until then (replica_mono_ns), a recall precedes any further change */
 	/* It differs after any absence of the session (object_absence.h).  0: there is no lease. */
 	uint64_t presence;
+	uint64_t lease; /* while both stay the same, an object is covered until its recall */
 };
 /* Does not block; counts as a use of the lease.  id may be 0. */
 struct replica_cover replica_lease_covers(struct replica *r, uint64_t id);

@@ -18,6 +18,8 @@ struct background {
 	uint64_t ticks;   /* since the last periodic commit */
 	bool is_behind;   /* that tick has left files out */
 	uint64_t swept_ms;
+	uint64_t next_locked;    /* the file with which the sweep of locks goes on */
+	uint32_t swept_failures; /* lock_failures when all locks were last swept */
 };
 
 /*

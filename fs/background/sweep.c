@@ -4,6 +4,9 @@
  * A thread goes through the session's keys every second.  So what waits for its grace period
  * takes no memory, and what a transaction without an answer has left is found too.  The same
  * thread holds orphans and ends lock caches.
+ *
+ * Programs keep locks on many files for long.  So unless a change of locks has failed, each pass
+ * takes only a few of those files.
  */
 #include "fs/background/background.h"
 #include "fs/coherence/coherence.h"
@@ -16,6 +19,7 @@
 #include "fs/record/owner.h"
 
 #define SWEEP_MS 1000u
+#define LOCKED_FILES_PER_PASS 64u
 #define MS INT64_C(1000000)
 
 /* Unlinked files that go in one transaction, claimed in ascending order. */
@@ -137,38 +141,64 @@ static bool note_id(void *id, struct bytes key, struct bytes value)
 }
 
 /* Where a pass ends.  Writers can stage new contents faster than it gets their claims. */
-static uint64_t last_id(struct fs *fs, const struct key *prefix)
+static uint64_t last_id(struct fs *fs, enum key_kind kind)
 {
+	struct key prefix;
 	uint64_t id = 0;
 
-	if (prefix->b[0] != KEY_PENDING_CONTENT ||
-	    keyspace_scan(fs->keys, prefix, prefix, note_id, &id))
+	key_u64(&prefix, kind, fs->session);
+	if (kind != KEY_PENDING_CONTENT || keyspace_scan(fs->keys, &prefix, &prefix, note_id, &id))
 		return UINT64_MAX;
 	return id;
 }
 
-/* What fails is met again the next time. */
+/*
+ * Sweep at most `most` keys of a kind, with the ids from *id to `last`.  *id becomes that of the
+ * next one, or 0.  False: the pass ends here, and what has failed is met again the next time.
+ */
+static bool sweep_keys(struct fs *fs, enum key_kind kind, uint64_t *id, uint64_t last,
+		       uint64_t most)
+{
+	struct batch b = {0};
+	struct key prefix, k;
+	bool going = true;
+
+	key_u64(&prefix, kind, fs->session);
+	key_u64_u64(&k, kind, fs->session, *id);
+	for (*id = 0;
+	     going && !object_first_key(fs->keys, &prefix, &k) && get_be64(k.b + 9) <= last;
+	     key_advance(&k)) {
+		if (!most--) {
+			*id = get_be64(k.b + 9);
+			break;
+		}
+		if (!b.count) {
+			(void)lock_cache_expire(fs);
+			orphan_hold_found(fs);
+			going = !worker_is_stopping(&fs->sweeper);
+		}
+		going = going && !sweep_key(fs, &k, &b);
+	}
+	return !sweep_batch(fs, &b) && going;
+}
+
 static void sweep(struct fs *fs)
 {
-	for (const char *kind = OBJECT_SESSION_KINDS; *kind; kind++) {
-		struct batch b = {0};
-		struct key prefix, k;
-		bool going = true;
-		uint64_t last;
+	struct background *b = fs->background;
+	const uint32_t failures = lock_failures(fs);
+	const bool takes_all = failures != b->swept_failures;
 
-		key_u64(&prefix, (enum key_kind)kind[0], fs->session);
-		last = last_id(fs, &prefix);
-		for (k = prefix;
-		     going && !object_first_key(fs->keys, &prefix, &k) && get_be64(k.b + 9) <= last;
-		     key_advance(&k)) {
-			if (!b.count) {
-				(void)lock_cache_expire(fs);
-				orphan_hold_found(fs);
-				going = !worker_is_stopping(&fs->sweeper);
-			}
-			going = going && !sweep_key(fs, &k, &b);
-		}
-		if (sweep_batch(fs, &b) || !going)
+	if (takes_all)
+		b->next_locked = 0;
+	if (!sweep_keys(fs, KEY_LOCK_HOLDER, &b->next_locked, OBJECT_OWNER_BIT - 1,
+			takes_all ? UINT64_MAX : LOCKED_FILES_PER_PASS))
+		return;
+	b->swept_failures = failures;
+	for (const char *kind = OBJECT_SESSION_KINDS; *kind; kind++) {
+		uint64_t first = *kind == KEY_LOCK_HOLDER ? OBJECT_OWNER_BIT : 0;
+
+		if (!sweep_keys(fs, (enum key_kind)kind[0], &first,
+				last_id(fs, (enum key_kind)kind[0]), UINT64_MAX))
 			return;
 	}
 }

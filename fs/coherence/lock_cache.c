@@ -53,6 +53,7 @@ enum vs_err lock_store(struct fs *fs, struct inode *i, struct object_lock *want,
 		if (!err && !unlock && txn_is_empty(&u.txn))
 			err = cache_fresh_open_files(fs);
 	} while (update_again(&u, &err) || (!err && is_partial));
+	fs->coherence->locks->failures += err && err != VS_ERR_BUSY;
 	/* after no answer the last lock may go at any time: that is no loss */
 	if (unlock && (err || hold_find(fs, &k, KEY_LOCK_HOLDER, i->id)))
 		i->locked = false;

@@ -44,6 +44,7 @@ struct lock_table {
 	struct holder *bucket[BUCKETS];
 	_Atomic uint32_t count[HOLDER_STATES];
 	_Atomic uint32_t lost_closes; /* of handles that have lost a lock */
+	_Atomic uint32_t failures;    /* lock_failures */
 	_Atomic bool reclaiming;
 	struct question probes[PROBES_MAX]; /* deadlock.h; under the mutex */
 	uint32_t probe_count;

@@ -1,0 +1,80 @@
+#include "fs/coherence/suspect.h"
+
+#include "fs/coherence/coherence_int.h"
+
+/* A list has no reference: the handles have one until suspect_forget. */
+static void enlist(struct suspects *s, struct inode *i, enum suspicion kind) REQUIRES(s->mutex)
+{
+	if (i->readable_handles && !i->suspect[kind].le_prev)
+		LIST_INSERT_HEAD(&s->list[kind], i, suspect[kind]);
+}
+
+static void unlist(struct inode *i, enum suspicion kind)
+{
+	if (i->suspect[kind].le_prev)
+		LIST_REMOVE(i, suspect[kind]);
+	i->suspect[kind].le_prev = NULL;
+}
+
+void suspect_add(struct fs *fs, struct inode *i, enum suspicion kind)
+{
+	struct suspects *s = &fs->coherence->suspects;
+
+	mutex_lock(&s->mutex);
+	enlist(s, i, kind);
+	mutex_unlock(&s->mutex);
+}
+
+void suspect_forget(struct fs *fs, struct inode *i)
+{
+	struct suspects *s = &fs->coherence->suspects;
+
+	vs_assert(!i->readable_handles);
+	mutex_lock(&s->mutex);
+	for (enum suspicion kind = 0; kind < SUSPICIONS; kind++)
+		unlist(i, kind);
+	mutex_unlock(&s->mutex);
+}
+
+struct all_files {
+	struct fs *fs;
+	enum suspicion kind;
+};
+
+static enum vs_err add_file(void *arg, struct inode *i)
+{
+	const struct all_files *all = arg;
+
+	suspect_add(all->fs, i, all->kind);
+	return VS_OK;
+}
+
+enum vs_err suspect_find(struct fs *fs, const struct suspect_query *q, size_t most, uint64_t *ids,
+			 size_t *count)
+{
+	struct suspects *s = &fs->coherence->suspects;
+
+	*count = 0;
+	mutex_lock(&s->mutex);
+	if (s->epoch[q->kind] != q->epoch) {
+		enum vs_err err;
+
+		mutex_unlock(&s->mutex);
+		err = inode_for_each(&fs->table, add_file, &(struct all_files){fs, q->kind});
+		if (err)
+			return err;
+		mutex_lock(&s->mutex);
+	}
+	s->epoch[q->kind] = q->epoch;
+	for (struct inode *i = LIST_FIRST(&s->list[q->kind]), *next; i && *count < most; i = next) {
+		next = LIST_NEXT(i, suspect[q->kind]);
+		if (!q->is_due(fs, i))
+			unlist(i, q->kind);
+		else if (ids)
+			ids[(*count)++] = i->id;
+		else
+			++*count;
+	}
+	mutex_unlock(&s->mutex);
+	return VS_OK;
+}

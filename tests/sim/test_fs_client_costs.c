@@ -1,0 +1,155 @@
+/* test_fs_client_costs: a lock costs no more beside many open files, or with many clients. */
+#include "fs/coherence/refresh.h"
+#include "tests/sim/client_group.h"
+
+#include <pthread.h>
+
+enum { FILES = 600, ROUNDS = 20, CLIENTS = 30, TURNS_IN_ALL = 300 };
+
+static struct vfs_handle *open_for_kernel(struct group *g, uint64_t file)
+{
+	struct vfs_handle *h = open_file(g, A, file, VFS_OPEN_WRITE | VFS_OPEN_MAP);
+
+	OK(refresh_open(g->fs[A], h, &(bool){0}));
+	return h;
+}
+
+/* files[0] is the one that is locked. */
+static void open_files(struct group *g, struct vfs_handle **files, uint32_t from, uint32_t to)
+{
+	for (uint32_t n = from; n < to; n++) {
+		char name[16];
+
+		snprintf(name, sizeof name, "f%u", n);
+		files[n] = open_for_kernel(g, write_file(g, g->member, OBJECT_ROOT, name, 1));
+	}
+}
+
+static uint64_t idle_turns(void)
+{
+	const uint64_t turns = coop_turns();
+
+	pass_ms(5000);
+	return coop_turns() - turns;
+}
+
+static void an_idle_mount_does_no_work_for_each_locked_file(void **state)
+{
+	struct vfs_handle *files[FILES];
+	struct group g;
+	uint64_t turns[2];
+
+	(void)state;
+	begin_from(&g, (struct mesh_config){.count = 3, .client_cache_bytes = 16u << 20}, false);
+	for (uint32_t many = 0, n = 0; many < 2; many++) {
+		open_files(&g, files, n, many ? FILES : FILES / 8);
+		for (; n < (many ? FILES : FILES / 8); n++)
+			OK(lock(&g, A, files[n]));
+		pass_ms(15000);
+		turns[many] = idle_turns();
+	}
+	mesh_free(g.m);
+	assert_in_range(turns[1], 1, turns[0] * 11 / 10);
+}
+
+struct contender {
+	struct client *client;
+	struct fs *fs;
+	uint64_t file;
+	uint32_t turns;
+	pthread_t thread;
+};
+
+/* As flock(1) around a short command. */
+static void *contend(void *arg)
+{
+	struct contender *c = arg;
+	struct vfs_call call = {0};
+	struct vfs_handle *h;
+
+	OK(vfs_fresh(c->fs));
+	OK(vfs_open(c->fs, &call, c->file, 0, &h));
+	for (uint32_t n = 0; n < c->turns; n++) {
+		struct object_lock want = {.flock = true,
+					   .write = true,
+					   .owner = 1,
+					   .end = UINT64_MAX};
+		struct lock_sleeper s;
+		enum vs_err err;
+
+		lock_sleep_begin(c->fs, &s, h->inode);
+		while ((err = lock_take_with(c->fs, &call, h, &want)) == VS_ERR_BUSY)
+			while (!lock_sleep_is_over(c->fs, &s, &want))
+				usleep(LOCK_LOOK_MS * 1000);
+		lock_sleep_end(c->fs, &s);
+		OK(err);
+		usleep(5000);
+		OK(vfs_unlock(c->fs, &call, h, &want));
+		usleep(5000);
+	}
+	vfs_release(c->fs, h);
+	return NULL;
+}
+
+static uint64_t requests_of(const struct contender *c)
+{
+	struct client_status st;
+
+	client_status(c->client, &st);
+	return st.requests;
+}
+
+static uint64_t requests_for_turns(struct contender *all, uint32_t count)
+{
+	uint64_t requests = 0;
+
+	for (struct contender *c = all; c < all + count; c++) {
+		requests -= requests_of(c);
+		c->turns = TURNS_IN_ALL / count;
+		assert_int_equal(pthread_create(&c->thread, NULL, contend, c), 0);
+	}
+	for (struct contender *c = all; c < all + count; c++) {
+		assert_int_equal(pthread_join(c->thread, NULL), 0);
+		requests += requests_of(c);
+	}
+	return requests;
+}
+
+static void a_contended_lock_costs_about_the_same_with_ten_times_the_clients(void **state)
+{
+	struct contender all[CLIENTS];
+	struct group g;
+	uint64_t file, few, many;
+
+	(void)state;
+	begin(&g);
+	file = write_file(&g, A, OBJECT_ROOT, "f", 1);
+	for (uint32_t n = 0; n < CLIENTS; n++) {
+		struct client_config config = mesh_client_config(g.m, B, n % 3 + 1);
+		struct fs_config fc = {.dirty_bytes = FS_DIRTY_MIN, .lease_ms = LEASE_MS};
+		char why[CHANNEL_WHY_MAX];
+
+		all[n].file = file;
+		OK(client_open(&config, &all[n].client, why));
+		fc.replica = client_replica(all[n].client);
+		OK(fs_new(&fc, &all[n].fs));
+	}
+	few = requests_for_turns(all, 3);
+	many = requests_for_turns(all, CLIENTS);
+	for (uint32_t n = 0; n < CLIENTS; n++) {
+		OK(fs_free(all[n].fs));
+		client_close(all[n].client);
+	}
+	mesh_free(g.m);
+	assert_in_range(many, 2 * TURNS_IN_ALL, few * 3 / 2);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(an_idle_mount_does_no_work_for_each_locked_file),
+		cmocka_unit_test(a_contended_lock_costs_about_the_same_with_ten_times_the_clients),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
