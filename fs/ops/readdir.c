@@ -10,6 +10,7 @@
 #include "fs/ops/ops.h"
 #include "fs/record/aside.h"
 #include "fs/record/atime.h"
+#include "fs/record/traversal.h"
 
 struct listing {
 	struct fs *fs;
@@ -47,6 +48,7 @@ static enum vs_err list_entry(void *arg, struct bytes key, struct bytes value)
 	if (l->end && e.cookie >= l->end->unused_from && e.cookie < l->end->unused_to)
 		return VS_OK;
 	aside_note_dir(l->fs, e.object, l->dir);
+	traversal_note_entry(l->fs, l->dir, &e);
 	d.id = e.object;
 	d.off = e.cookie;
 	d.type = e.type;
@@ -79,6 +81,7 @@ enum vs_err vfs_readdir(struct fs *fs, uint64_t dir, uint64_t off, const struct 
 	err = object_check_unversioned(fs->keys, dir, &o);
 	if (err)
 		return err;
+	traversal_note_listing(fs, dir);
 	if (!off)
 		atime_note(fs, dir, &o, NULL);
 	if (!dir_list_dots(dir, o.parent, &off, each, arg))

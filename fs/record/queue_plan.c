@@ -3,6 +3,7 @@
 #include "engine/object/object_delegation.h"
 #include "engine/object/object_recover.h"
 #include "fs/record/queue.h"
+#include "fs/record/traversal.h"
 
 #define MARK_KEY_LEN 17u
 
@@ -100,11 +101,30 @@ static bool add_objects(const struct fs *fs, const struct txn *t, struct plan *p
 	return p->count;
 }
 
-void plan_make(const struct fs *fs, const struct txn *t, const struct vfs_call *c, struct plan *out)
+/* The only record that t rewrites, if that is of a settled object which loses no name; or NULL. */
+static const struct txn_effect *rewritten_record(const struct txn *t, struct object *o)
+{
+	const struct txn_effect *found = NULL;
+
+	for (const struct txn_effect *e = t->effects; e < t->effects + t->effect_count; e++) {
+		if (e->kind == TXN_NAME_REMOVED || (e->kind == TXN_RECORD_WRITTEN && found))
+			return NULL;
+		if (e->kind == TXN_RECORD_WRITTEN)
+			found = e;
+	}
+	return found && !found->may_create && !object_decode(found->value, o) && !o->session &&
+			       !o->saver
+		       ? found
+		       : NULL;
+}
+
+void plan_make(struct fs *fs, const struct txn *t, const struct vfs_call *c, struct plan *out)
 {
 	*out = (struct plan){.way = t->bad ? PLAN_FOLLOWS : way_of(fs, t, c)};
 	if (out->way != PLAN_FOLLOWS && !add_objects(fs, t, out))
 		*out = (struct plan){.way = PLAN_FOLLOWS};
+	if (out->way == PLAN_QUEUES && rewritten_record(t, &(struct object){0}))
+		traversal_note_change(fs);
 }
 
 /* --- what to take --- */
@@ -126,40 +146,56 @@ struct search {
 	uint64_t dir[PLAN_TAKES_MAX]; /* among the takes */
 };
 
+/* Take an object that the transaction does not name, unless it is in use. */
+static bool take_ahead(void *search, uint64_t id)
+{
+	struct search *s = search;
+	struct object o;
+	uint64_t holder;
+
+	if (!may_take(s->fs, id, &o) || (S_ISREG(o.mode) && (o.session || o.saver)) ||
+	    delegation_find(s->fs->keys, id, &holder) || (holder && holder != s->fs->session))
+		return false;
+	s->takes->id[s->takes->count++] = id;
+	if (S_ISDIR(o.mode))
+		s->dir[s->dir_count++] = id;
+	return true;
+}
+
 static enum vs_err take_entry(void *arg, struct bytes key, struct bytes value)
 {
 	struct search *s = arg;
 	struct object_entry e;
 	struct bytes name;
-	struct object o;
-	uint64_t holder;
 	const enum vs_err err = object_dirent_decode(key, value, &e, &name);
 
 	if (err || s->takes->count >= s->most)
 		return VS_ERR_END;
-	/* Such a file is in use. */
-	if (!may_take(s->fs, e.object, &o) || (S_ISREG(o.mode) && (o.session || o.saver)) ||
-	    delegation_find(s->fs->keys, e.object, &holder) || (holder && holder != s->fs->session))
-		return VS_OK;
-	s->takes->id[s->takes->count++] = e.object;
-	if (S_ISDIR(o.mode))
-		s->dir[s->dir_count++] = e.object;
+	(void)take_ahead(s, e.object);
 	return VS_OK;
 }
 
-/* Programs work through a directory in the order of its listing, and rm -r through whole trees. */
-static void take_next_entries(struct fs *fs, const struct txn *t, struct takes *takes)
+/* Files whose content changes are likelier to be shared, so they begin no forecast. */
+static void take_forecast(struct search *s, const struct txn *t)
 {
-	const uint32_t room = keyspace_changes_max(fs->keys) / 2;
-	struct search s = {.fs = fs, .takes = takes};
+	struct object before, after;
+	const struct txn_effect *e = rewritten_record(t, &after);
+
+	if (e && may_take(s->fs, e->object, &before) && before.size == after.size &&
+	    (!S_ISREG(before.mode) || object_date(&before).time_ns == object_date(&after).time_ns))
+		traversal_forecast(s->fs, e->object, s->most - s->takes->count, take_ahead, s);
+}
+
+/* Programs work through a directory in the order of its listing, and rm -r through whole trees. */
+static void take_next_entries(struct search *s, const struct txn *t)
+{
 	struct key prefix, first = {.len = 0};
 	bool removes_dir = false;
 	struct txn_reader r;
 	struct txn_item it;
 
-	if (room <= t->changes || txn_reader_init(&r, bytes_of(t->buf, t->len)))
+	if (txn_reader_init(&r, bytes_of(t->buf, t->len)))
 		return;
-	s.most = room - t->changes < PLAN_TAKES_MAX ? room - t->changes : PLAN_TAKES_MAX;
 	while (!txn_reader_next(&r, &it)) {
 		if (it.kind == TXN_DEL && *(const uint8_t *)it.key.p == KEY_DIRENT)
 			key_set(&first, it.key);
@@ -170,9 +206,9 @@ static void take_next_entries(struct fs *fs, const struct txn *t, struct takes *
 	key_u64(&prefix, KEY_DIRENT, key_id(key_bytes(&first)));
 	key_advance(&first);
 	/* After an error, fewer are taken. */
-	(void)!keyspace_walk(fs->keys, &prefix, &first, take_entry, &s);
-	for (uint32_t n = 0; removes_dir && n < s.dir_count && takes->count < s.most; n++)
-		(void)!keyspace_walk_id(fs->keys, KEY_DIRENT, s.dir[n], take_entry, &s);
+	(void)!keyspace_walk(s->fs->keys, &prefix, &first, take_entry, s);
+	for (uint32_t n = 0; removes_dir && n < s->dir_count && s->takes->count < s->most; n++)
+		(void)!keyspace_walk_id(s->fs->keys, KEY_DIRENT, s->dir[n], take_entry, s);
 }
 
 static void take_new_directories(const struct txn *t, struct takes *takes)
@@ -189,6 +225,9 @@ static void take_new_directories(const struct txn *t, struct takes *takes)
 
 void plan_takes(struct fs *fs, const struct txn *t, const struct plan *plan, struct takes *out)
 {
+	const uint32_t room = keyspace_changes_max(fs->keys) / 2;
+	struct search s = {.fs = fs, .takes = out};
+
 	out->count = 0;
 	if (plan->way != PLAN_QUEUES) {
 		take_new_directories(t, out);
@@ -197,5 +236,9 @@ void plan_takes(struct fs *fs, const struct txn *t, const struct plan *plan, str
 	for (uint32_t n = 0; n < plan->count; n++)
 		if (plan->is_new[n] || may_take(fs, plan->id[n], &(struct object){0}))
 			out->id[out->count++] = plan->id[n];
-	take_next_entries(fs, t, out);
+	if (room <= t->changes + out->count)
+		return;
+	s.most = room - t->changes < PLAN_TAKES_MAX ? room - t->changes : PLAN_TAKES_MAX;
+	take_forecast(&s, t);
+	take_next_entries(&s, t);
 }

@@ -27,8 +27,7 @@ struct plan {
 };
 
 /* c may be NULL.  Does not block. */
-void plan_make(const struct fs *fs, const struct txn *t, const struct vfs_call *c,
-	       struct plan *out);
+void plan_make(struct fs *fs, const struct txn *t, const struct vfs_call *c, struct plan *out);
 
 struct takes {
 	uint32_t count;
@@ -37,7 +36,8 @@ struct takes {
 
 /*
  * The delegations that t should take, so that the changes after it can be queued: those of its
- * objects and new directories, and after a removal those of the names that are listed next.
+ * objects and new directories, after a removal those of the names that are listed next, and after
+ * a change of attributes or a new link those of the forecast (traversal.h).
  */
 void plan_takes(struct fs *fs, const struct txn *t, const struct plan *plan, struct takes *out);
 
