@@ -74,9 +74,11 @@ static enum vs_err VS_MUST_USE fresh(struct fs *fs, uint64_t id, const struct vs
 	if (!replica_clustered(fs->replica))
 		return VS_OK;
 	/* The creation of an object is not announced, so a missing one proves nothing. */
-	if (!id || !cache_is_current(fs, id) || record_get(fs, id, &raw, &o) ||
+	if (!id || !cache_is_current(fs, id) || object_get(fs->keys, id, &raw, &o) ||
 	    (o.flags & OBJECT_IN_RECOVERED))
 		err = replica_lease_barrier(fs->replica, fs->coherence->grants ? id : 0, cancel);
+	if (!err)
+		delegation_catch_up(fs);
 	return err;
 }
 
@@ -136,9 +138,27 @@ enum vs_err cache_fresh_entry(struct fs *fs, uint64_t dir, struct bytes name,
 {
 	struct object_entry e;
 
-	return fs->coherence->grants && !record_lookup(fs, dir, name, &e)
-		       ? fresh(fs, e.object, cancel)
-		       : VS_OK;
+	if (!fs->coherence->grants)
+		return VS_OK;
+	/* Its holder's queue may give the name to any object. */
+	if (delegation_is_foreign(fs, dir))
+		return fresh(fs, 0, cancel);
+	return object_lookup(fs->keys, dir, name, &e) ? VS_OK : fresh(fs, e.object, cancel);
+}
+
+bool cache_find_withheld(struct fs *fs, uint64_t dir, struct bytes name, struct vfs_attr *out)
+{
+	struct object_entry e;
+	struct object_raw raw;
+	struct object o;
+
+	if (!fs->has_owners || record_lookup(fs, dir, name, &e) ||
+	    !delegation_is_withheld(fs, e.object) || object_get(fs->keys, e.object, &raw, &o))
+		return false;
+	record_attr(&o, e.object, out);
+	out->volatile_ = out->volatile_name = true;
+	notify_attributes(fs, e.object); /* a kernel that has the object keeps its size */
+	return true;
 }
 
 void cache_note_found(struct fs *fs, const struct vfs_attr *a)

@@ -19,7 +19,8 @@ void cache_set_kernel(struct fs *fs, const struct grant_kernel *kernel);
 
 /*
  * Return when this node has every acknowledged change of object id, or of everything for id 0.
- * caller: the requesting thread, or 0.  cancel may be NULL.  Errors of replica_barrier.
+ * It recalls no delegation.  caller: the requesting thread, or 0.  cancel may be NULL.  Errors of
+ * replica_barrier.
  */
 enum vs_err VS_MUST_USE cache_fresh(struct fs *fs, uint64_t id, uint32_t caller,
 				    const struct vs_cancel *cancel);
@@ -39,6 +40,11 @@ void cache_await_fences(struct fs *fs, uint64_t dir);
 
 /* vfs_getattr that also sets out->grant. */
 enum vs_err VS_MUST_USE cache_getattr(struct fs *fs, uint64_t id, struct vfs_attr *out);
+/*
+ * A lookup has its directory's lock, so it does not wait for a silent holder of what it finds.
+ * True: there is one.  *out has the stored attributes, which the kernel has to ask for again.
+ */
+bool cache_find_withheld(struct fs *fs, uint64_t dir, struct bytes name, struct vfs_attr *out);
 /* Call before a lookup: the grant for the object *id of a name.  listed: within a listing. */
 struct grant cache_grant_name(struct fs *fs, uint64_t dir, struct bytes name, bool listed,
 			      uint64_t *id);

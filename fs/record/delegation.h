@@ -68,5 +68,8 @@ bool delegation_is_foreign(struct fs *fs, uint64_t id);
 /* Call before reading an object (V37).  VS_ERR_BUSY: its holder has outlasted a session's expiry.
  */
 enum vs_err VS_MUST_USE delegation_recall(struct fs *fs, uint64_t id);
+/* Recall it for a caller that has a directory's lock.  True: it is not back within half a second.
+ */
+bool delegation_is_withheld(struct fs *fs, uint64_t id);
 
 #endif

@@ -51,10 +51,9 @@ bool delegation_is_foreign(struct fs *fs, uint64_t id)
 	return !find_foreign(fs, id, &holder) && holder;
 }
 
-static enum vs_err VS_MUST_USE await_return(struct fs *fs, uint64_t id, uint64_t holder)
+static enum vs_err VS_MUST_USE await_return(struct fs *fs, uint64_t id, uint64_t holder,
+					    uint32_t limit_ms)
 {
-	/* A session expires a timeout after the failover that its node's crash may cause. */
-	const uint32_t limit_ms = fs_timeout_ms(fs) + TIMEOUT_FAILOVER_MS;
 	uint8_t question[DELEGATION_QUESTION_LEN] = {DELEGATION_QUESTION};
 	struct run_clock waited = {.mono_ms = fs_now_ms(fs)};
 	enum vs_err err = VS_OK;
@@ -75,10 +74,21 @@ static enum vs_err VS_MUST_USE await_return(struct fs *fs, uint64_t id, uint64_t
 	return err;
 }
 
-enum vs_err delegation_recall(struct fs *fs, uint64_t id)
+static enum vs_err VS_MUST_USE recall(struct fs *fs, uint64_t id, uint32_t limit_ms)
 {
 	uint64_t holder;
 	const enum vs_err err = find_foreign(fs, id, &holder);
 
-	return err || !holder ? err : await_return(fs, id, holder);
+	return err || !holder ? err : await_return(fs, id, holder, limit_ms);
+}
+
+/* A session expires a timeout after the failover that its node's crash may cause. */
+enum vs_err delegation_recall(struct fs *fs, uint64_t id)
+{
+	return recall(fs, id, fs_timeout_ms(fs) + TIMEOUT_FAILOVER_MS);
+}
+
+bool delegation_is_withheld(struct fs *fs, uint64_t id)
+{
+	return recall(fs, id, ALIVE_MS) == VS_ERR_BUSY;
 }

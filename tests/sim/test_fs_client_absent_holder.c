@@ -296,7 +296,49 @@ static void a_directory_that_has_got_a_name_is_not_removed(void **state)
 	assert_int_equal(attr_of(B, "sub").size, 1);
 }
 
+/* What its programs read, other mounts must see too (P4). */
+static void a_returned_holder_stores_its_queue_before_it_reads(void **state)
+{
+	(void)state;
+	store_tree();
+	queue_change(MOVE);
+	assert_true(delegations_stop(g->fs[holder])); /* its thread is late */
+	leave();
+	assert_false(exists(B, "moved"));
+	come_back();
+	assert_true(exists(holder, "moved"));
+	assert_true(exists(B, "moved"));
+	OK(delegations_start(g->fs[holder], NULL));
+}
+
 /* --- who is concerned --- */
+
+static void a_name_is_found_without_its_silent_holder(void **state)
+{
+	const struct vfs_setattr mode = {.set = VFS_SET_MODE, .mode = 0700};
+	struct fs *fs = g->fs[B];
+	struct vfs_attr a;
+	uint64_t began_ms;
+
+	(void)state;
+	store_tree();
+	OK(vfs_setattr(g->fs[holder], &g->c, dir, &mode, &a));
+	cover(g, B, t.own.id);
+	coop_pause(holder, 5000 * MS);
+	began_ms = fs_now_ms(fs);
+	OK(cache_fresh(fs, t.own.id, 0, NULL));
+	OK(cache_fresh_entry(fs, t.own.id, bytes_text("d0"), NULL));
+	assert_true(cache_find_withheld(fs, t.own.id, bytes_text("d0"), &a));
+	assert_true(a.id == dir && !cache_timeouts(fs, &a).attr_ms);
+	OK(cache_fresh(fs, dir, 0, NULL));
+	OK(cache_fresh_entry(fs, dir, bytes_text("old"), NULL));
+	assert_in_range(fs_now_ms(fs) - began_ms, 0, 3000);
+	OK(cache_getattr(fs, dir, &a));
+	assert_int_equal(a.mode, S_IFDIR | 0700);
+	store_tree();
+	OK(cache_fresh(fs, t.own.id, 0, NULL));
+	assert_false(cache_find_withheld(fs, t.own.id, bytes_text("d1"), &a));
+}
 
 static void a_loss_concerns_only_its_volume(void **state)
 {
@@ -346,6 +388,9 @@ int main(void)
 		ON(only_a_conflict_loses_the_queue, MEMBER | FSYNC),
 		ON(moved_extents_conflict_only_with_a_write, CLIENT | FSYNC),
 		ON(a_directory_that_has_got_a_name_is_not_removed, CLIENT | FSYNC),
+		ON(a_returned_holder_stores_its_queue_before_it_reads, CLIENT | FSYNC),
+		ON(a_returned_holder_stores_its_queue_before_it_reads, MEMBER | FSYNC),
+		ON(a_name_is_found_without_its_silent_holder, CLIENT | FSYNC),
 		BOTH_WAYS(a_loss_concerns_only_its_volume, CLIENT),
 		BOTH_WAYS(a_loss_concerns_only_its_volume, MEMBER),
 	};
