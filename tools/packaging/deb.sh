@@ -15,7 +15,7 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 mkdir "$work/source"
 cp -r debian "$work/source/"
-ln -s "$PWD"/{tools,docs,README.md,CHANGELOG.md} "$work/source/"
+ln -s "$PWD"/{tools,docs,README.md,CHANGELOG.md,CONTRIBUTING.md} "$work/source/"
 cd "$work/source"
 dh_clean
 

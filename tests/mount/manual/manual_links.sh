@@ -43,5 +43,5 @@ no file fs/absent.h
 no target absent
 END
 
-found=$(find README.md CHANGELOG.md docs engine consensus fs tools tests -name '*.md' | while read -r page; do broken "$page"; done)
+found=$(find ./*.md docs engine consensus fs tools tests -name '*.md' | while read -r page; do broken "$page"; done)
 [ -z "$found" ] || { echo "$found"; exit 1; }
