@@ -375,13 +375,16 @@ image: programs ## build an OCI image in build/image
 	@bash tools/packaging/image/image.sh $(B) build/image
 
 .PHONY: dist
-dist: image ## what a release publishes for this machine's architecture, in build/dist
+dist: image ## what a release publishes, in build/dist: both images, the chart and the package; as root, on amd64
 	@sh tests/deps.sh deb
 	@sh tests/deps.sh chart
 	@rm -rf build/dist && mkdir build/dist
 	@bash tools/packaging/deb.sh $(B) build/dist
 	@PATH=$(CURDIR)/build/kubernetes/bin:$$PATH helm package -d build/dist tools/packaging/helm
 	@cp build/image/veristore.tar build/dist/veristore-image-$$(dpkg --print-architecture).tar
+	+@bash tools/packaging/arm64.sh
+	@SYSROOT=build/arm64/sysroot bash tools/packaging/image/image.sh build/arm64 build/arm64/image
+	@cp build/arm64/image/veristore.tar build/dist/veristore-image-arm64.tar
 	@cd build/dist && sha256sum veristore* >SHA256SUMS
 
 deps: build/deps.mk ## install the Debian packages that are missing

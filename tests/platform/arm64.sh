@@ -4,27 +4,12 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 dir=$PWD/build/arm64
-sysroot=$dir/sysroot triplet=aarch64-linux-gnu
+sysroot=$dir/sysroot
 programs=(veristore veristore-admin veristore-bench)
 
 sh tests/deps.sh mount
-sh tests/deps.sh arm64
+bash tools/packaging/arm64.sh "$@"
 mkdir -p "$dir/bin"
-if [ ! -d "$sysroot" ]; then
-	rm -rf "$sysroot.new"
-	mmdebstrap --quiet --variant=extract --architectures=arm64 --include="libc6-dev $(sh tests/deps.sh libraries)" \
-		"$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)" "$sysroot.new"
-	[ -e "$sysroot.new/lib" ] || ln -s usr/lib "$sysroot.new/lib"
-	# An absolute link would lead to this machine's files.
-	find "$sysroot.new" -name '*.so*' -lname '/*' | while read -r link; do
-		ln -sfr "$sysroot.new$(readlink "$link")" "$link"
-	done
-	mv "$sysroot.new" "$sysroot"
-fi
-
-make B=build/arm64 CC="$triplet-gcc --sysroot=$sysroot" FUSE_CFLAGS=-I=/usr/include/fuse3 \
-	LDFLAGS="-L=/usr/lib/$triplet" "$@" "${programs[@]/#/build/arm64/}"
-
 for program in "${programs[@]}"; do
 	printf '#!/bin/bash\nexec qemu-aarch64 -cpu cortex-a72 -L %q %q "$@"\n' "$sysroot" "$dir/$program" >"$dir/bin/$program"
 	chmod +x "$dir/bin/$program"
@@ -34,3 +19,11 @@ for test in formats/compat admin/admin_backup_key; do
 	VS_BIN=$dir/bin timeout -s KILL 1800 unshare --pid --kill-child --mount-proc bash "tests/mount/$test.sh"
 	echo "PASS mount/$test on arm64"
 done
+
+# This machine has no arm64 libraries, so the image must hold all that its programs need.
+SYSROOT=$sysroot bash tools/packaging/image/image.sh "$dir" "$dir/image"
+for program in veristore veristore-admin veristore-csi curl fusermount3; do
+	qemu-aarch64 -L "$dir/image/root" "$dir/image/root/usr/bin/$program" --version
+done
+qemu-aarch64 "$dir/image/root/bin/sh" -c :
+echo "PASS the image on arm64"

@@ -3,7 +3,8 @@
 #
 # The archive follows the OCI image layout, and also has the manifest.json that Docker before
 # version 25 needs.  The same files give the same archive.  CONFIG, from the environment, is a JSON
-# object with further fields of the configuration.  A directory /data belongs to user 7000.
+# object with further fields of the configuration, and ARCH another architecture than this
+# machine's.  A directory /data belongs to user 7000.
 set -euo pipefail
 name=$1 root=$2
 shift 2
@@ -30,7 +31,7 @@ blob() # MEDIA_TYPE
 pack "$root" --anchored --exclude=./data . >"$work/layer"
 [ ! -d "$root/data" ] || tar --mtime=@0 --owner=7000 --group=7000 --numeric-owner -C "$root" -rf "$work/layer" ./data
 layer=$(gzip -n <"$work/layer" | blob $TYPE.layer.v1.tar+gzip)
-config=$(jq -cn --arg architecture "$(dpkg --print-architecture | sed 's/^ppc64el$/ppc64le/')" \
+config=$(jq -cn --arg architecture "${ARCH:-$(dpkg --print-architecture | sed 's/^ppc64el$/ppc64le/')}" \
 	--argjson more "${CONFIG:-null}" --arg layer "sha256:$(sha256sum <"$work/layer" | cut -c-64)" --args '{
 		$architecture, os: "linux", rootfs: {type: "layers", diff_ids: [$layer]},
 		config: ({Env: ["PATH=/usr/bin"], Entrypoint: $ARGS.positional} + $more)
