@@ -355,6 +355,11 @@ bench: programs ## measure (veristore-bench $(BENCH)); BENCH=backup: only the ra
 	@$(if $(filter backup,$(BENCH)),,build/bin/veristore-bench $(BENCH))
 	@$(if $(filter-out backup,$(BENCH)),,bash tests/bench/backup_rates.sh)
 
+.PHONY: bench-peers
+bench-peers: programs ## compare with MooseFS, CephFS and GlusterFS, which it installs and starts; as root; BENCH="option..."
+	@sh tests/deps.sh peers
+	@VS_BIN=$(CURDIR)/$(B) bash tests/bench/peers.sh run $(BENCH)
+
 coverage: ## lines and branches the tests reach, per file; ONLY="name..." selects tests
 	$(MAKE) VARIANT=coverage tests
 	find build/coverage -name '*.gcda' -delete

@@ -8,6 +8,7 @@
 #   deps.sh mount   packages for the mount tests, promtool and PostgreSQL
 #   deps.sh long    a browser and packaging tools, for the long tests
 #   deps.sh s3      an S3 server and clients, for make test-s3
+#   deps.sh peers   MooseFS, CephFS and GlusterFS, for make bench-peers
 #   deps.sh containers
 #                   podman, Samba and Ganesha, for make test-containers
 #   deps.sh chart   Helm and Kubernetes from conda-forge, for make test-chart
@@ -37,6 +38,8 @@ MOUNT='xfsprogs btrfs-progs faketime acl attr sqlite3 git openssl curl jq iprout
 	python3 vim libcap2-bin systemd lmdb-utils libpq5 libxml2 procps python3-grpcio python3-protobuf'
 LONG='chromium dpkg-dev debhelper lintian rclone'
 S3='radosgw ceph-mon ceph-osd rclone s3cmd rsync s3fs curl jq openssl iproute2 restic awscli python3-boto3'
+PEERS='moosefs-master moosefs-chunkserver moosefs-client ceph-mon ceph-mgr ceph-osd ceph-mds ceph-fuse ceph-common
+	glusterfs-server glusterfs-client iproute2 git sqlite3'
 KUBERNETES='containerd runc containernetworking-plugins dnsmasq-base iproute2 openssl procps sqlite3 jq python3
 	python3-grpcio python3-protobuf'
 GUEST='qemu-system-x86 kmod e2fsprogs xz-utils'
@@ -246,7 +249,7 @@ once()
 }
 
 # shellcheck disable=SC2086
-case ${1:?usage: deps.sh flags|build|mount|long|s3|containers|chart|kubernetes|guest|root|arm64|kernel|libraries|deb|image|check} in
+case ${1:?usage: deps.sh flags|build|mount|long|s3|peers|containers|chart|kubernetes|guest|root|arm64|kernel|libraries|deb|image|check} in
 mount)
 	once mount $MOUNT
 	fetch_promtool
@@ -257,6 +260,7 @@ s3)
 	once s3 $S3
 	fetch_s3_clients
 	;;
+peers) once peers $PEERS ;;
 containers) once containers podman runc busybox-static samba smbclient nfs-ganesha-vfs libnfs-utils jq iproute2 python3 ;;
 chart)
 	fetch_kubernetes

@@ -20,7 +20,7 @@
 #define IDLE_MS 3000u
 #define MEASURED 0u /* the node whose mount is used */
 
-enum role { PLAIN, SINGLE, LEADER, FOLLOWER, CLIENT };
+enum role { PLAIN, SINGLE, DRIVEN, PEER, LEADER, FOLLOWER, CLIENT };
 
 static const struct variant {
 	const char *name, *label;
@@ -35,10 +35,14 @@ static const struct variant {
 	{"leader-delay", "leader, delay", LEADER, true},
 	{"follower-delay", "follower, delay", FOLLOWER, true},
 	{"client-delay", "client, TLS, delay", CLIENT, true},
+	{"supervised", "client", DRIVEN, false},
+	{"supervised-fsync", "client, fsync", DRIVEN, false},
+	{"moosefs", "MooseFS", PEER, false},
+	{"cephfs", "CephFS", PEER, false},
+	{"glusterfs", "GlusterFS", PEER, false},
 };
 
 #define VARIANTS (sizeof variants / sizeof *variants)
-_Static_assert(VARIANTS <= TABLE_VARIANTS_MAX, "every variant has a column");
 
 enum cache {
 	AS_IS,
@@ -189,7 +193,7 @@ struct bench {
 	struct table *counts; /* of the variant "client"; NULL without it */
 	const struct variant *variant[VARIANTS];
 	const char *label[VARIANTS];
-	unsigned column_count, base_column;
+	unsigned column_count, base_column, peer_count; /* the peers come last */
 
 	/* The current turn. */
 	unsigned column;
@@ -211,6 +215,11 @@ static bool fail(struct bench *b, const char *why)
 	snprintf(b->why, sizeof b->why, "%s", why);
 	b->failed = true;
 	return false;
+}
+
+static bool is_driven(const struct variant *v)
+{
+	return v->role == DRIVEN || v->role == PEER;
 }
 
 static enum role role_of(const struct bench *b)
@@ -361,8 +370,11 @@ static bool start_target(struct bench *b)
 
 	if (v->role < LEADER) {
 		b->target = &b->single;
-		if (!target_init(b->target, v->role == PLAIN ? TARGET_PLAIN : TARGET_VERISTORE,
-				 b->work, b->program, options))
+		if (!(is_driven(v)
+			      ? target_init_driven(b->target, b->common->dir, v->name, b->s->driver)
+			      : target_init(b->target,
+					    v->role == PLAIN ? TARGET_PLAIN : TARGET_VERISTORE,
+					    b->work, b->program, options)))
 			return fail(b, "the path is too long");
 		return target_up(b->target) || fail(b, b->target->why);
 	}
@@ -486,7 +498,8 @@ static void choose_columns(struct bench *b)
 	for (const struct variant *v = variants; v < variants + VARIANTS; v++) {
 		const char *missing;
 
-		if (!bench_chosen(b->common->variants, v->name))
+		if (!bench_chosen(b->common->variants, v->name) ||
+		    (v->role != PLAIN && is_driven(v) != (b->s->driver != NULL)))
 			continue;
 		missing = missing_requirement(b, v);
 		if (missing) {
@@ -496,6 +509,7 @@ static void choose_columns(struct bench *b)
 		}
 		if (v->role == SINGLE)
 			b->base_column = b->column_count;
+		b->peer_count += v->role == PEER;
 		b->label[b->column_count] = v->label;
 		b->variant[b->column_count++] = v;
 	}
@@ -519,7 +533,10 @@ static void run_groups(struct bench *b)
 	for (size_t i = 0; i < GROUPS && !proc_interrupted(); i++)
 		if (bench_chosen(b->common->only, groups[i].name))
 			run_group(b, &groups[i]);
-	table_print_relative(b->table, b->base_column, b->common->markdown, stdout);
+	if (b->peer_count)
+		table_print_with_peers(b->table, b->peer_count, stdout);
+	else
+		table_print_relative(b->table, b->base_column, b->common->markdown, stdout);
 	if (!b->counts)
 		return;
 	puts("\nCounts through the client, summed over it and the three nodes; idle rows are of "

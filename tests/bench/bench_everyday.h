@@ -10,14 +10,16 @@
 
 #include "tests/bench/bench_mount.h"
 
-#define EVERYDAY_VARIANTS \
-	"plain,veristore,leader,follower,client,leader-delay,follower-delay,client-delay"
+#define EVERYDAY_VARIANTS                                                                  \
+	"plain,veristore,leader,follower,client,leader-delay,follower-delay,client-delay," \
+	"supervised,supervised-fsync,moosefs,cephfs,glusterfs"
 
 struct bench_everyday_settings {
 	unsigned rounds;
 	uint64_t file_count; /* files in the tree, and operations in each other row */
 	uint64_t big_bytes;
 	uint32_t round_trip_us;
+	const char *driver; /* see target_init_driven; with it, the columns are its systems */
 };
 
 /* Measure and print.  False if a measurement failed or no selected variant can run. */

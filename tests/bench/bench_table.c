@@ -314,3 +314,49 @@ void table_print_relative(const struct table *t, unsigned base, bool markdown, F
 	print_failures(t, out);
 	fflush(out);
 }
+
+static const struct series *best_of(const struct table_row *row, const struct series *series,
+				    unsigned count)
+{
+	const struct series *best = series;
+	struct summary a, b;
+
+	for (const struct series *s = series; s < series + count; s++)
+		if (summarize(s->value, s->count, &a) &&
+		    (!summarize(best->value, best->count, &b) ||
+		     (row->better == TABLE_MORE ? a.median > b.median : a.median < b.median)))
+			best = s;
+	return best;
+}
+
+void table_print_with_peers(const struct table *t, unsigned peer_count, FILE *out)
+{
+	const unsigned first_peer = t->variant_count - peer_count;
+	char cell[CELL_MAX];
+
+	fputs("| Work | Unit |", out);
+	for (unsigned v = 0; v < t->variant_count; v++)
+		fprintf(out, " %s |", t->variants[v]);
+	for (unsigned v = first_peer; v > 1; v--)
+		fprintf(out, " %s x best peer |", t->variants[v - 1]);
+	fputs("\n|---|---|", out);
+	for (unsigned v = 0; v < t->variant_count; v++)
+		fputs(v && v < first_peer ? "---:|---:|" : "---:|", out);
+	for (unsigned r = 0; r < t->row_count; r++) {
+		const struct series *series = t->series[r];
+
+		fprintf(out, "\n| %s | %s |", t->row[r]->name, t->row[r]->unit);
+		for (unsigned v = 0; v < t->variant_count; v++) {
+			value_cell(&series[v], true, cell);
+			fprintf(out, " %s |", cell);
+		}
+		for (unsigned v = first_peer; v > 1; v--) {
+			ratio_cell(t->row[r], &series[v - 1],
+				   best_of(t->row[r], series + first_peer, peer_count), cell);
+			fprintf(out, " %s |", cell);
+		}
+	}
+	fputc('\n', out);
+	print_failures(t, out);
+	fflush(out);
+}

@@ -51,5 +51,10 @@ void table_print(const struct table *t, bool markdown, FILE *out);
 void table_print_figures(const struct table *t, bool markdown, FILE *out);
 /* For several subjects: the values, then a table of each variant's ratio to variant `base`. */
 void table_print_relative(const struct table *t, unsigned base, bool markdown, FILE *out);
+/*
+ * In Markdown: the values, and the ratio of each variant to the best of the last `peer_count`.
+ * The first variant is the plain file system, and gets no ratio.
+ */
+void table_print_with_peers(const struct table *t, unsigned peer_count, FILE *out);
 
 #endif

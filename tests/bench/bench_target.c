@@ -35,6 +35,15 @@ bool target_init(struct target *t, enum target_kind kind, const char *work, cons
 	       proc_format(t->program, sizeof t->program, "%s", program);
 }
 
+bool target_init_driven(struct target *t, const char *top, const char *name, const char *driver)
+{
+	*t = (struct target){.kind = TARGET_DRIVEN, .netns = -1, .source = name};
+	return proc_format(t->store, sizeof t->store, "%s/%s/store", top, name) &&
+	       proc_format(t->dir, sizeof t->dir, "%s/%s/mnt/work", top, name) &&
+	       proc_format(t->log, sizeof t->log, "%s/%s/driver.log", top, name) &&
+	       proc_format(t->program, sizeof t->program, "%s", driver);
+}
+
 /* The last line the daemon said, behind what. */
 static bool fail(struct target *t, const char *what)
 {
@@ -49,6 +58,13 @@ static bool fail(struct target *t, const char *what)
 	snprintf(t->why, sizeof t->why, "%s%s%.*s", what, last[0] ? ": " : "",
 		 (int)strcspn(last, "\n") % 180, last);
 	return false;
+}
+
+static bool drive(struct target *t, const char *verb)
+{
+	const char *argv[] = {t->program, verb, t->source, NULL};
+
+	return proc_run(argv, t->log, START_MS + STOP_MS) || fail(t, "the driver has failed");
 }
 
 static bool answers(const char *dir)
@@ -114,7 +130,7 @@ bool target_make(struct target *t)
 
 bool target_up(struct target *t)
 {
-	return target_make(t) && target_start(t);
+	return t->kind == TARGET_DRIVEN ? drive(t, "clear") : target_make(t) && target_start(t);
 }
 
 static bool unmount(const struct target *t, bool lazy)
@@ -162,10 +178,12 @@ void target_kill(struct target *t)
 
 bool target_cold(struct target *t)
 {
-	if (!target_stop(t))
+	const bool is_driven = t->kind == TARGET_DRIVEN;
+
+	if (!(is_driven ? drive(t, "remount") : target_stop(t)))
 		return false;
 	proc_evict_tree(t->store);
-	return target_start(t);
+	return is_driven || target_start(t);
 }
 
 void target_down(struct target *t)
@@ -175,6 +193,10 @@ void target_down(struct target *t)
 	struct statfs fs; /* unlike stat, never answered from the kernel's cache */
 	struct stat st;
 
+	if (t->kind == TARGET_DRIVEN) {
+		drive(t, "clear");
+		return;
+	}
 	if (proc_interrupted())
 		target_kill(t);
 	else

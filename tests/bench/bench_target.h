@@ -22,7 +22,7 @@
 
 #define TARGET_WHY_MAX 256u
 
-enum target_kind { TARGET_PLAIN, TARGET_PASS, TARGET_VERISTORE };
+enum target_kind { TARGET_PLAIN, TARGET_PASS, TARGET_VERISTORE, TARGET_DRIVEN };
 
 struct target {
 	enum target_kind kind;
@@ -42,6 +42,13 @@ struct target {
 /* Fill in; nothing is created.  False when a path is too long. */
 bool target_init(struct target *t, enum target_kind kind, const char *work, const char *program,
 		 const char *options);
+
+/*
+ * A file system that somebody else has mounted on top/name/mnt, with its servers' files in
+ * top/name/store.  `driver VERB name` does the rest: `remount`, and `clear`, which leaves an empty
+ * directory mnt/work.  Only target_up, target_cold and target_down apply.
+ */
+bool target_init_driven(struct target *t, const char *top, const char *name, const char *driver);
 
 bool target_up(struct target *t);    /* target_make, then target_start */
 bool target_start(struct target *t); /* over what is there: target_launch, target_ready */

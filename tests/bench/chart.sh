@@ -12,7 +12,7 @@ function text(x, y, anchor, content) {
 	printf "<text x=\"%d\" y=\"%d\" text-anchor=\"%s\">%s</text>\n", x, y, anchor, content
 }
 !/^[|]/ { in_table = 0; next }
-$(NF - 1) == "x best peer" { in_table = 1 }
+$(NF - 1) ~ /x best peer$/ { in_table = 1 }
 in_table && $(NF - 1) + 0 > 0 { labels[++rows] = $2; ratios[rows] = $(NF - 1) }
 END {
 	if (!rows) {

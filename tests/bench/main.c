@@ -34,7 +34,8 @@ enum {
 	OPT_DELAY,
 	OPT_ONLY,
 	OPT_VARIANTS,
-	OPT_PROGRAMS
+	OPT_PROGRAMS,
+	OPT_DRIVER
 };
 
 static const struct option options[] = {
@@ -48,6 +49,7 @@ static const struct option options[] = {
 	{"only", required_argument, NULL, OPT_ONLY},
 	{"variants", required_argument, NULL, OPT_VARIANTS},
 	{"programs", required_argument, NULL, OPT_PROGRAMS},
+	{"driver", required_argument, NULL, OPT_DRIVER},
 	{"options", required_argument, NULL, 'o'},
 	{"quiet", no_argument, NULL, 'q'},
 	{"help", no_argument, NULL, 'h'},
@@ -154,6 +156,7 @@ static void print_help(void)
 	     "      --variants LIST  run only these columns (comma-separated)\n"
 	     "  -o, --options LIST   mount options for the daemons, or for a client alone\n"
 	     "      --programs DIR   directory of veristore (default: that of this program)\n"
+	     "      --driver PROGRAM everyday: use the mounts of make bench-peers in DIR\n"
 	     "      --markdown       print Markdown tables\n"
 	     "  -q, --quiet          do not print progress\n"
 	     "  -h, --help           print this help and exit\n"
@@ -260,6 +263,9 @@ static bool take(struct arguments *a, int opt, const char *arg)
 		return true;
 	case OPT_PROGRAMS:
 		a->m.programs = arg;
+		return true;
+	case OPT_DRIVER:
+		a->everyday.driver = arg;
 		return true;
 	case 'o':
 		a->m.options = arg;
