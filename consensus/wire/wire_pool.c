@@ -1,17 +1,8 @@
 #include "consensus/wire/wire_pool.h"
 
-#include "engine/base/thread.h"
+#include "engine/base/thread_pool.h"
 
 #include <stdlib.h>
-
-#define IDLE_THREAD_MS 10000u
-
-struct pool_thread {
-	struct pool_thread *next;
-	struct wire_pool *pool;
-	pthread_t id;
-	bool has_ended;
-};
 
 /* Its index is the tag of its alarms.  A late alarm of an earlier wire only costs a wait. */
 struct pool_slot {
@@ -26,13 +17,17 @@ struct wire_pool {
 	struct channel_loop *loop; /* constant from the first thread on */
 
 	struct mutex mutex;
-	struct pool_thread *threads GUARDED_BY(mutex);
-	uint32_t idle_count GUARDED_BY(mutex), busy_count GUARDED_BY(mutex);
+	struct thread_pool threads GUARDED_BY(mutex);
 	bool stop GUARDED_BY(mutex);
 	struct pool_slot slot[];
 };
 
-static void *pool_main(void *arg);
+static void pool_main(void *arg, uint32_t number, void *memory);
+
+static uint32_t busy_count(const struct wire_pool *p) REQUIRES(p->mutex)
+{
+	return p->threads.count - p->threads.idle_count;
+}
 
 struct wire_pool *wire_pool_new(uint32_t wires_max, wire_serve_fn *serve)
 {
@@ -43,6 +38,11 @@ struct wire_pool *wire_pool_new(uint32_t wires_max, wire_serve_fn *serve)
 	p->serve = serve;
 	p->slot_count = wires_max;
 	mutex_init(&p->mutex);
+	thread_pool_init(&p->threads, (struct thread_pool_config){.mutex = &p->mutex,
+								  .run = pool_main,
+								  .arg = p,
+								  .count_max = UINT32_MAX,
+								  .idle_min = 1});
 	return p;
 }
 
@@ -51,50 +51,16 @@ void wire_pool_free(struct wire_pool *p) NO_TSA
 	if (!p)
 		return;
 	mutex_lock(&p->mutex);
-	vs_assert(!p->busy_count);
+	vs_assert(!busy_count(p));
 	p->stop = true;
 	mutex_unlock(&p->mutex);
 	if (p->loop)
 		p->loop->ops->stop(p->loop);
-	for (struct pool_thread *t; (t = p->threads); free(t)) {
-		p->threads = t->next;
-		pthread_join(t->id, NULL);
-	}
+	thread_pool_join(&p->threads);
 	if (p->loop)
 		p->loop->ops->close(p->loop);
 	mutex_fini(&p->mutex);
 	free(p);
-}
-
-static void join_ended(struct wire_pool *p) REQUIRES(p->mutex)
-{
-	for (struct pool_thread **at = &p->threads, *t; (t = *at);) {
-		if (t->has_ended) {
-			*at = t->next;
-			pthread_join(t->id, NULL);
-			free(t);
-		} else {
-			at = &t->next;
-		}
-	}
-}
-
-static bool keep_idle(struct wire_pool *p, uint32_t count) REQUIRES(p->mutex)
-{
-	while (p->idle_count < count) {
-		struct pool_thread *t = malloc(sizeof *t);
-
-		if (!t)
-			return false;
-		*t = (struct pool_thread){.next = p->threads, .pool = p};
-		if (pthread_create(&t->id, NULL, pool_main, t)) {
-			free(t);
-			return false;
-		}
-		p->threads = t;
-		p->idle_count++;
-	}
-	return true;
 }
 
 static void attend(struct wire_pool *p, struct pool_slot *slot, enum channel_alarm alarm)
@@ -102,46 +68,38 @@ static void attend(struct wire_pool *p, struct pool_slot *slot, enum channel_ala
 {
 	const struct pool_slot own = *slot;
 
-	vs_assert(p->idle_count); /* C18 */
+	vs_assert(p->threads.idle_count); /* C18 */
 	slot->user_count++;
-	p->busy_count++;
-	p->idle_count--;
-	(void)keep_idle(p, 1); /* else alarms wait for the first thread that finishes its work */
+	thread_pool_begin_work(&p->threads);
+	/* Otherwise alarms wait for the first thread that finishes its work. */
+	(void)thread_pool_keep_idle(&p->threads, 1);
 	mutex_unlock(&p->mutex);
 	if (wire_attend(own.wire, alarm))
 		p->serve(own.arg);
 	mutex_lock(&p->mutex);
-	p->idle_count++;
-	p->busy_count--;
+	thread_pool_end_work(&p->threads);
 	slot->user_count--;
 }
 
-static void *pool_main(void *arg) NO_TSA
+static void pool_main(void *arg, uint32_t number, void *memory) NO_TSA
 {
-	struct pool_thread *self = arg;
-	struct wire_pool *p = self->pool;
+	struct wire_pool *p = arg;
 	bool is_needed = true;
 
-	mutex_lock(&p->mutex);
+	(void)number;
+	(void)memory;
 	while (is_needed && !p->stop) {
 		enum channel_alarm alarm;
 		uint32_t tag = 0;
 
 		mutex_unlock(&p->mutex);
-		alarm = p->loop->ops->await(p->loop, IDLE_THREAD_MS, &tag);
+		alarm = p->loop->ops->await(p->loop, THREAD_POOL_IDLE_MS, &tag);
 		mutex_lock(&p->mutex);
 		vs_assert(tag < p->slot_count);
 		if (alarm != CHANNEL_ALARM_OFF && p->slot[tag].wire)
 			attend(p, &p->slot[tag], alarm);
-		is_needed = alarm != CHANNEL_ALARM_OFF || p->idle_count == 1;
+		is_needed = alarm != CHANNEL_ALARM_OFF || !thread_pool_has_surplus(&p->threads);
 	}
-	/* From the stop on, the list belongs to wire_pool_free. */
-	if (!p->stop)
-		join_ended(p);
-	p->idle_count--;
-	self->has_ended = true;
-	mutex_unlock(&p->mutex);
-	return NULL;
 }
 
 enum vs_err wire_pool_add(struct wire_pool *p, struct channel *channel,
@@ -154,7 +112,7 @@ enum vs_err wire_pool_add(struct wire_pool *p, struct channel *channel,
 	while (tag < p->slot_count && p->slot[tag].wire)
 		tag++;
 	if (tag < p->slot_count && channel->ops->join(channel, &p->loop, tag) &&
-	    (keep_idle(p, 1) || p->busy_count))
+	    (thread_pool_keep_idle(&p->threads, 1) || busy_count(p)))
 		err = wire_new_joined(channel, queued_bytes, out);
 	else
 		channel->ops->close(channel);
@@ -186,7 +144,7 @@ bool wire_pool_keep_idle(struct wire_pool *p, uint32_t count)
 
 	mutex_lock(&p->mutex);
 	vs_assert(p->loop);
-	has_enough = keep_idle(p, count);
+	has_enough = thread_pool_keep_idle(&p->threads, count);
 	mutex_unlock(&p->mutex);
 	return has_enough;
 }
@@ -196,7 +154,7 @@ uint32_t wire_pool_busy_count(struct wire_pool *p)
 	uint32_t count;
 
 	mutex_lock(&p->mutex);
-	count = p->busy_count;
+	count = busy_count(p);
 	mutex_unlock(&p->mutex);
 	return count;
 }

@@ -4,14 +4,14 @@
  *
  * What it is: the only file besides fuse_ops.c that knows libfuse.  It mounts,
  * answers INIT itself (the kernel then gets flags that libfuse before 3.17
- * forgets), reads requests in a fixed set of threads that run each to its end,
+ * forgets), reads requests in a pool of threads that run each to its end,
  * raises the readahead of the mount, and unmounts.
  *
  * What it is not: it does not daemonize, catch signals or log.  The daemon
  * forks before it opens the store (threads do not survive a fork) and reports
  * to its parent from `ready`; a thread of its own (sigwait) calls mount_stop.
  * SIGPIPE is to be ignored by the daemon.  SIGUSR2 is used to wake the threads
- * of a session that ends.
+ * of a session that ends, and SIGURG those that are no longer needed.
  *
  * Thread rule: mount_stop from any thread (not from a signal handler), any
  * number of times, between mount_new and mount_free; the rest by one thread.
@@ -38,7 +38,7 @@ struct mount_config {
 	 */
 	int argc;
 	char **argv;
-	uint32_t threads;        /* 0 = default (10) */
+	uint32_t threads;        /* at most; 0 = default (10) */
 	uint32_t read_ahead_kib; /* 0 = default (1024) */
 	uint32_t timeout_ms;     /* a request waits so long for a paused file system (fs_pause) */
 	bool idmap;              /* allow id-mapped mounts of it */

@@ -1,7 +1,7 @@
 #include "fs/fuse/overflow.h"
 
 #include "engine/base/assert.h"
-#include "engine/base/thread.h"
+#include "engine/base/thread_pool.h"
 
 #include <stdlib.h>
 #include <sys/queue.h>
@@ -65,13 +65,12 @@ static bool set_aside(struct overflow *o, const struct rawreq *raw, const struct
 }
 
 /* False: the request is set aside. */
-static bool begin_serving(struct overflow *o, uint32_t threads, const struct rawreq *raw,
-			  const struct fuse_buf *b)
+static bool begin_serving(struct overflow *o, const struct rawreq *raw, const struct fuse_buf *b)
 {
 	bool is_aside = false;
 
 	mutex_lock(&o->mutex);
-	while (!is_aside && o->serving && o->serving + 1 >= threads) {
+	while (!is_aside && o->serving && o->serving + 1 >= o->glue->readers->count) {
 		is_aside = backlog_awaits_marker(o->glue->backlog) && set_aside(o, raw, b);
 		if (!is_aside)
 			(void)cond_wait_ms(&o->changed, &o->mutex, POLL_MS);
@@ -99,14 +98,14 @@ static struct entry *take_next(struct overflow *o)
 	return e;
 }
 
-void overflow_serve(struct overflow *o, uint32_t threads, struct gate *g, const struct rawreq *raw,
+void overflow_serve(struct overflow *o, struct gate *g, const struct rawreq *raw,
 		    const struct fuse_buf *b)
 {
 	if (raw->writes_back || raw->interrupts) {
 		gate_serve(g, raw, b);
 		return;
 	}
-	if (!begin_serving(o, threads, raw, b))
+	if (!begin_serving(o, raw, b))
 		return;
 	gate_serve(g, raw, b);
 	for (struct entry *e; (e = take_next(o)); free(e)) {

@@ -1,6 +1,6 @@
 #include "fs/fuse/tier_queue.h"
 
-#include "engine/base/thread.h"
+#include "engine/base/thread_pool.h"
 #include "fs/fuse/caller.h"
 #include "fs/fuse/kernel.h"
 #include "fs/record/record.h"
@@ -31,8 +31,8 @@ struct tier_queue {
 	struct cond changed;
 	TAILQ_HEAD(entries, entry) entries; /* the oldest first */
 	size_t data_bytes;
-	uint32_t threads, idle, waiters;
-	pthread_t thread[THREADS_MAX];
+	uint32_t waiters;
+	struct thread_pool pool;
 	bool closed;
 };
 
@@ -124,16 +124,12 @@ static struct entry *next_due(struct tier_queue *s) REQUIRES(s->mutex)
 	return first;
 }
 
-static void *tier_queue_main(void *arg);
-
 /* Have a thread look at the entries.  False: there is none at all. */
 static bool wake(struct tier_queue *s) REQUIRES(s->mutex)
 {
-	if (!s->idle && s->threads < THREADS_MAX && !s->closed &&
-	    !pthread_create(&s->thread[s->threads], NULL, tier_queue_main, s))
-		s->threads++;
+	(void)thread_pool_keep_idle(&s->pool, 1);
 	cond_signal(&s->changed);
-	return s->threads > 0;
+	return s->pool.count > 0;
 }
 
 static void serve_entry(struct tier_queue *s, struct entry *e, bool waits) REQUIRES(s->mutex)
@@ -142,6 +138,7 @@ static void serve_entry(struct tier_queue *s, struct entry *e, bool waits) REQUI
 
 	TAILQ_REMOVE(&s->entries, e, link);
 	s->waiters += waits;
+	thread_pool_begin_work(&s->pool);
 	if (!TAILQ_EMPTY(&s->entries))
 		(void)wake(s);
 	mutex_unlock(&s->mutex);
@@ -149,6 +146,7 @@ static void serve_entry(struct tier_queue *s, struct entry *e, bool waits) REQUI
 	if (!answered && waits)
 		fs_sleep(PAUSE_MIN_MS); /* the file system is paused */
 	mutex_lock(&s->mutex);
+	thread_pool_end_work(&s->pool);
 	s->waiters -= waits;
 	if (answered) {
 		s->data_bytes -= e->len;
@@ -158,30 +156,25 @@ static void serve_entry(struct tier_queue *s, struct entry *e, bool waits) REQUI
 	}
 }
 
-static void *tier_queue_main(void *arg)
+static void tier_queue_main(void *arg, uint32_t number, void *memory) NO_TSA
 {
 	struct tier_queue *s = arg;
 
+	(void)number;
+	(void)memory;
 	kernel_serves_queue();
-	mutex_lock(&s->mutex);
 	while (!s->closed) {
 		const bool waits = s->waiters < WAITERS_MAX;
 		struct entry *e = waits ? TAILQ_FIRST(&s->entries) : next_due(s);
 		const uint64_t now = now_ms();
 
-		if (e && (waits || e->due_ms <= now)) {
+		if (e && (waits || e->due_ms <= now))
 			serve_entry(s, e, waits);
-			continue;
-		}
-		s->idle++;
-		if (e)
+		else if (e)
 			(void)cond_wait_ms(&s->changed, &s->mutex, (uint32_t)(e->due_ms - now));
-		else
-			cond_wait(&s->changed, &s->mutex);
-		s->idle--;
+		else if (!thread_pool_wait(&s->pool, &s->changed) && TAILQ_EMPTY(&s->entries))
+			return;
 	}
-	mutex_unlock(&s->mutex);
-	return NULL;
 }
 
 /* False: memory or threads are short. */
@@ -227,6 +220,10 @@ enum vs_err tier_queue_new(struct fs *fs, struct tier_queue **out)
 	mutex_init(&s->mutex);
 	cond_init(&s->changed);
 	TAILQ_INIT(&s->entries);
+	thread_pool_init(&s->pool, (struct thread_pool_config){.mutex = &s->mutex,
+							       .run = tier_queue_main,
+							       .arg = s,
+							       .count_max = THREADS_MAX});
 	*out = s;
 	return VS_OK;
 }
@@ -239,8 +236,7 @@ void tier_queue_free(struct tier_queue *s)
 	s->closed = true;
 	cond_broadcast(&s->changed);
 	mutex_unlock(&s->mutex);
-	while (s->threads)
-		pthread_join(s->thread[--s->threads], NULL);
+	thread_pool_join(&s->pool);
 	for (struct entry *e = TAILQ_FIRST(&s->entries), *next; e; e = next) {
 		next = TAILQ_NEXT(e, link);
 		fuse_reply_err(e->request.req, EIO);

@@ -1,7 +1,7 @@
 #include "tools/control/admin_server.h"
 
 #include "engine/base/assert.h"
-#include "engine/base/thread.h"
+#include "engine/base/thread_pool.h"
 #include "engine/base/worker.h"
 #include "tools/common/advice.h"
 #include "tools/common/logfile.h"
@@ -39,10 +39,8 @@ struct admin_server {
 	atomic_int stop;
 	atomic_uint streams;
 	struct mutex lock;
-	const char *exclusive; /* under lock: name of the command that runs, or NULL */
-	pthread_t threads[ADMIN_THREADS];
-	unsigned thread_count; /* under lock, and constant once the server stops */
-	atomic_uint busy;      /* threads that have a connection */
+	const char *exclusive;      /* under lock: name of the command that runs, or NULL */
+	struct thread_pool threads; /* under lock; the idle ones have no connection */
 	struct remote remotes[ADMIN_REMOTE_THREADS];
 };
 
@@ -595,51 +593,63 @@ static enum vs_err ensure_listening(struct admin_server *s)
 	return err;
 }
 
-static void *serve_thread(void *arg);
-
-/* False: there are fewer, so further connections wait for their turn. */
-static bool ensure_threads(struct admin_server *s, unsigned count)
+/* The next connection, or -1.  *timed_out: there was no event. */
+static int await_connection(struct admin_server *s, int wait_ms, bool *timed_out)
 {
-	bool enough;
+	const bool listens = !ensure_listening(s);
+	struct pollfd p[3] = {{.fd = s->listen_fd, .events = POLLIN},
+			      {.fd = s->wake_fd, .events = POLLIN},
+			      {.fd = s->spare_fd, .events = POLLIN}};
+	const int ready = poll(p, 3, listens ? wait_ms : LISTEN_RETRY_MS);
+	int fd;
 
-	mutex_lock(&s->lock);
-	while (s->thread_count < count && s->thread_count < ADMIN_THREADS &&
-	       !atomic_load(&s->stop) &&
-	       !pthread_create(&s->threads[s->thread_count], NULL, serve_thread, s))
-		s->thread_count++;
-	enough = s->thread_count >= count;
-	mutex_unlock(&s->lock);
-	return enough;
+	*timed_out = !ready;
+	if (ready <= 0 || p[1].revents)
+		return -1;
+	/* another thread may have been faster: the socket does not block */
+	fd = accept4(p[0].revents ? p[0].fd : p[2].fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
+	/* out of descriptors or memory: let go of the CPU and try again */
+	if (fd < 0 && errno != EAGAIN && errno != EINTR && errno != ECONNABORTED)
+		poll(&p[1], 1, 100);
+	return fd;
 }
 
-static void *serve_thread(void *arg)
+static void serve_thread(void *arg, uint32_t number, void *memory) NO_TSA
 {
 	struct admin_server *s = arg;
+	bool timed_out = false;
 
-	while (!atomic_load(&s->stop)) {
-		const int wait_ms = ensure_listening(s) ? LISTEN_RETRY_MS : -1;
-		struct pollfd p[3] = {{.fd = s->listen_fd, .events = POLLIN},
-				      {.fd = s->wake_fd, .events = POLLIN},
-				      {.fd = s->spare_fd, .events = POLLIN}};
+	(void)number;
+	(void)memory;
+	while (!atomic_load(&s->stop) && !(timed_out && thread_pool_has_surplus(&s->threads))) {
+		const int wait_ms =
+			thread_pool_has_surplus(&s->threads) ? (int)THREAD_POOL_IDLE_MS : -1;
 		int fd;
 
-		if (poll(p, 3, wait_ms) <= 0 || p[1].revents)
+		mutex_unlock(&s->lock);
+		fd = await_connection(s, wait_ms, &timed_out);
+		mutex_lock(&s->lock);
+		if (fd < 0)
 			continue;
-		/* another thread may have been faster: the socket does not block */
-		fd = accept4(p[0].revents ? p[0].fd : p[2].fd, NULL, NULL,
-			     SOCK_CLOEXEC | SOCK_NONBLOCK);
-		if (fd < 0) {
-			/* out of descriptors or memory: let go of the CPU and try again */
-			if (errno != EAGAIN && errno != EINTR && errno != ECONNABORTED)
-				poll(&p[1], 1, 100);
-			continue;
-		}
-		(void)ensure_threads(s, ++s->busy + 1);
+		thread_pool_begin_work(&s->threads);
+		/* Otherwise further connections wait for their turn. */
+		(void)thread_pool_keep_idle(&s->threads, 1);
+		mutex_unlock(&s->lock);
 		admin_server_serve(s, fd);
-		s->busy--;
 		close(fd);
+		mutex_lock(&s->lock);
+		thread_pool_end_work(&s->threads);
 	}
-	return NULL;
+}
+
+static bool start_threads(struct admin_server *s)
+{
+	bool has_enough;
+
+	mutex_lock(&s->lock);
+	has_enough = thread_pool_keep_idle(&s->threads, THREADS_MIN);
+	mutex_unlock(&s->lock);
+	return has_enough;
 }
 
 static void stop_threads(struct admin_server *s)
@@ -651,8 +661,7 @@ static void stop_threads(struct admin_server *s)
 	mutex_unlock(&s->lock);
 	if (s->wake_fd >= 0)
 		vs_assert(write(s->wake_fd, &one, sizeof one) == (ssize_t)sizeof one);
-	for (unsigned i = 0; i < s->thread_count; i++)
-		vs_assert(!pthread_join(s->threads[i], NULL));
+	thread_pool_join(&s->threads);
 	for (unsigned i = 0; i < ADMIN_REMOTE_THREADS; i++)
 		join_remote(&s->remotes[i]);
 }
@@ -691,6 +700,12 @@ enum vs_err admin_server_start(const struct admin_server_config *config, struct 
 	if (!s)
 		return VS_ERR_NOMEM;
 	mutex_init(&s->lock);
+	thread_pool_init(&s->threads, (struct thread_pool_config){.mutex = &s->lock,
+								  .run = serve_thread,
+								  .arg = s,
+								  .count_max = ADMIN_THREADS,
+								  .count_min = THREADS_MIN,
+								  .idle_min = 1});
 	s->config = *config;
 	s->listen_fd = s->spare_fd = s->wake_fd = -1;
 	s->is_client = config->client_mount;
@@ -712,7 +727,7 @@ enum vs_err admin_server_start(const struct admin_server_config *config, struct 
 	}
 	if (err)
 		goto fail;
-	if (!ensure_threads(s, THREADS_MIN)) {
+	if (!start_threads(s)) {
 		stop_threads(s);
 		err = VS_ERR_NOMEM;
 		goto fail;

@@ -9,6 +9,7 @@
  * A small read that does not continue another gets only a window around it.  A range or window
  * goes to the local disk only after a user has read from it, and only if it has whole chunks.
  */
+#include "engine/base/thread_pool.h"
 #include "engine/tier/pack/pack_trailer.h"
 #include "engine/tier/tier_int.h"
 
@@ -51,8 +52,8 @@ struct downloads {
 	struct cond work, done;
 	struct slot slot[SLOTS];
 	uint64_t clock;
-	pthread_t worker[SLOTS];
-	uint32_t workers, storing;
+	struct thread_pool workers;
+	uint32_t storing;
 };
 
 /* Only time without progress counts: a range may share a slow line, or wait for a worker. */
@@ -144,18 +145,21 @@ static void load_slot(struct downloads *d, struct slot *s) REQUIRES(d->mutex)
 	s->done_ms = tier_now_ms();
 }
 
-static void *worker_main(void *arg)
+static void worker_main(void *arg, uint32_t number, void *memory) NO_TSA
 {
 	struct downloads *d = arg;
 
-	mutex_lock(&d->mutex);
+	(void)number;
+	(void)memory;
 	while (!d->t->stop) {
 		struct slot *s = next_job(d);
 
 		if (!s) {
-			cond_wait(&d->work, &d->mutex);
+			if (!thread_pool_wait(&d->workers, &d->work) && !next_job(d))
+				return;
 			continue;
 		}
+		thread_pool_begin_work(&d->workers);
 		s->users++;
 		if (s->state == QUEUED) {
 			load_slot(d, s);
@@ -168,10 +172,9 @@ static void *worker_main(void *arg)
 			d->storing--;
 		}
 		s->users--;
+		thread_pool_end_work(&d->workers);
 		cond_broadcast(&d->done);
 	}
-	mutex_unlock(&d->mutex);
-	return NULL;
 }
 
 /* --- slots --- */
@@ -224,15 +227,13 @@ static bool may_load(const struct downloads *d, const struct pack_id *pack, stru
 /* Have a worker for one more slot.  False: there is none at all, and no thread for one. */
 static bool add_worker(struct downloads *d) REQUIRES(d->mutex)
 {
-	uint32_t busy = 0;
+	uint32_t queued = 1;
 
 	for (const struct slot *s = d->slot; s < d->slot + d->slots; s++)
-		busy += is_pending(s);
+		queued += s->state == QUEUED;
 	/* One more stores what has been read. */
-	if (d->workers < d->slots && d->workers <= busy + 1 &&
-	    !pthread_create(&d->worker[d->workers], NULL, worker_main, d))
-		d->workers++;
-	return d->workers > 0;
+	(void)thread_pool_keep_idle(&d->workers, queued + !d->storing);
+	return d->workers.count > 0;
 }
 
 /* The slot of a range, whose download is started if need be.  NULL: it cannot start now. */
@@ -342,7 +343,7 @@ static enum vs_err await(struct downloads *d, struct deadline *deadline) REQUIRE
 	if (deadline->nonblocking)
 		return VS_ERR_INTR;
 	if (tier_now_ms() >= deadline->at_ms)
-		return d->workers ? VS_ERR_TIER_DOWN : VS_ERR_NOMEM;
+		return d->workers.count ? VS_ERR_TIER_DOWN : VS_ERR_NOMEM;
 	if (cond_wait_ms(&d->done, &d->mutex, 5 * TIER_POLL_MS))
 		return VS_OK;
 	mutex_unlock(&d->mutex);
@@ -589,6 +590,11 @@ enum vs_err downloads_new(struct tier *t)
 	mutex_init(&d->mutex);
 	cond_init(&d->work);
 	cond_init(&d->done);
+	thread_pool_init(&d->workers, (struct thread_pool_config){.mutex = &d->mutex,
+								  .run = worker_main,
+								  .arg = d,
+								  .count_max = d->slots,
+								  .idle_min = 1});
 	t->downloads = d;
 	return VS_OK;
 }
@@ -598,7 +604,7 @@ enum vs_err downloads_start(struct downloads *d)
 	bool has_worker;
 
 	mutex_lock(&d->mutex);
-	has_worker = add_worker(d);
+	has_worker = thread_pool_keep_idle(&d->workers, 1);
 	mutex_unlock(&d->mutex);
 	return has_worker ? VS_OK : VS_ERR_NOMEM;
 }
@@ -619,8 +625,7 @@ void downloads_join(struct downloads *d)
 	mutex_lock(&d->mutex);
 	cond_broadcast(&d->work);
 	mutex_unlock(&d->mutex);
-	while (d->workers)
-		pthread_join(d->worker[--d->workers], NULL);
+	thread_pool_join(&d->workers);
 }
 
 void downloads_free(struct downloads *d)
