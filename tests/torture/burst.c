@@ -146,6 +146,15 @@ int burst_close(struct play *p, struct burst *b)
 	return play_mount(p, &s).err;
 }
 
+const char *burst_last_file(const struct burst *b)
+{
+	for (uint32_t n = b->count; n--;)
+		for (uint32_t k = 0; k < FILES; k++)
+			if ((b->call[n].target ? b->call[n].target : b->call[n].path) == files[k])
+				return files[k];
+	return NULL;
+}
+
 void burst_after_worker(struct play *p, struct burst *b)
 {
 	if (burst_close(p, b))

@@ -23,6 +23,8 @@ struct burst {
 void burst_play(struct play *p, struct burst *b);
 /* Close the open file on both sides, and return the mount's error. */
 int burst_close(struct play *p, struct burst *b);
+/* The name of a file that the latest calls have used; or NULL. */
+const char *burst_last_file(const struct burst *b);
 /* The worker was killed: the open file is whole, or gone with an error from its close. */
 void burst_after_worker(struct play *p, struct burst *b);
 /* The mount was killed: `reader` must find the state after a prefix of the calls.  ext4 gets it. */

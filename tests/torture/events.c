@@ -19,6 +19,7 @@ enum {
 	ABSENCE_MS = 42000, /* more than a failover and the session limit */
 	TIER_OUTAGE_MS = 2000,
 	HOLDER_PAUSE_MS = 1500,
+	S3_PAUSE_MS = 300, /* curl alone starts more slowly than a queue is stored */
 	OUTAGE_MS = (OUTAGE_TIMEOUT_SECONDS + 4) * 1000,
 };
 
@@ -206,7 +207,6 @@ static void absence(struct play *p, const struct step *s, struct burst *b)
 	(is_member ? rig_await_member : rig_await_client)(p->rig, mount);
 	/* The others find its new files only once it has returned. */
 	play_call(p, &(struct step){A_READ_FILE, mount, .path = "/state"});
-	play_call(p, &(struct step){C_CHMOD, mount, .path = "/state"}); /* Difference D9. */
 }
 
 static void lock_byte(struct play *p, int process, int action, int64_t off)
@@ -392,27 +392,6 @@ static void pause_holder(struct play *p, int mount, struct burst *b)
 	p->during_call = resume_holder;
 }
 
-static void burst(struct play *p, struct step s)
-{
-	const bool pauses = s.flags == SET_PAUSE && (s.random & 16);
-	struct burst b = {rnd_of(s.random), .is_apart = s.flags == SET_ABSENCE};
-	int other;
-
-	s.process %= MOUNTS;
-	if ((pauses || s.flags == SET_ABSENCE) && hides_workers(p))
-		s.process = MEMBER_MOUNT;
-	b.process = s.process;
-	if (pauses)
-		pause_holder(p, s.process, &b);
-	else if (s.flags)
-		fault(p, &s, &b);
-	else
-		burst_play(p, &b);
-	other = (s.process + 1 + (s.random & 32 ? 1 : 0)) % MOUNTS;
-	burst_finish(p, &b, usable(p, other) ? other : !s.process);
-	heal(p);
-}
-
 /* Two processes of one mount wait for each other's byte. */
 static void deadlock(struct play *p, int mount)
 {
@@ -520,6 +499,60 @@ static void s3(struct play *p, const struct step *s)
 		err(2, "%s", file);
 	if (p->is_full) /* it has to know the new file */
 		(void)ballast_is_in_way(p, s);
+}
+
+/* The S3 client comes first, to the file that was changed last, while that is still queued. */
+static void burst_then_s3(struct play *p, struct step s, struct burst *b)
+{
+	const pid_t holder = server_of(p, s.process);
+	char file[2 * PATH_CAP];
+	struct stat st;
+	pid_t resumer;
+
+	burst_play(p, b);
+	s.path = burst_last_file(b);
+	if (*p->finding || !s.path)
+		return;
+	signal_server(holder, SIGSTOP);
+	if ((resumer = fork()) < 0)
+		err(2, "cannot fork");
+	if (!resumer) {
+		testfs_sleep_ms(S3_PAUSE_MS);
+		_exit(kill(holder, SIGCONT) != 0);
+	}
+	snprintf(file, sizeof file, "%s%s", p->oracle->root, s.path);
+	s.action = s.random & 64 ? E_S3_GET : E_S3_DELETE;
+	if (lstat(file, &st)) {
+		s3(p, &s);
+	} else if (S_ISREG(st.st_mode)) {
+		s.action = s.random & 128 ? s.action : E_S3_PUT;
+		s.flags = s.action == E_S3_PUT ? O_EXCL : 0;
+		s3(p, &s);
+	}
+	waitpid(resumer, NULL, 0);
+}
+
+static void burst(struct play *p, struct step s)
+{
+	const bool pauses = s.flags == SET_PAUSE && (s.random & 16);
+	struct burst b = {rnd_of(s.random), .is_apart = s.flags == SET_ABSENCE};
+	int other;
+
+	s.process %= MOUNTS;
+	if ((pauses || s.flags == SET_ABSENCE) && hides_workers(p))
+		s.process = MEMBER_MOUNT;
+	b.process = s.process;
+	if (pauses)
+		pause_holder(p, s.process, &b);
+	else if (s.flags)
+		fault(p, &s, &b);
+	else if ((p->rig->kinds & OPS_S3) && s.process != MEMBER_MOUNT && !hides_workers(p))
+		burst_then_s3(p, s, &b);
+	else
+		burst_play(p, &b);
+	other = (s.process + 1 + (s.random & 32 ? 1 : 0)) % MOUNTS;
+	burst_finish(p, &b, usable(p, other) ? other : !s.process);
+	heal(p);
 }
 
 static void change_snapshot(struct play *p, const char *verb)

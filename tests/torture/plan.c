@@ -46,10 +46,11 @@ uint32_t plan_settings(uint64_t seed)
 
 	if (seed % 2) /* an absence takes as long as many seeds */
 		bits &= ~(uint32_t)SET_ABSENCE;
+	bits = (bits & ~(uint32_t)SET_RELAXED) | (seed / 3 % 2 ? SET_RELAXED : 0);
 	/* A third of the seeds are full, in each pair of a mode and a kind of client. */
 	if (seed % 3 == 0)
-		bits = (bits & ~(uint32_t)(SET_RELAXED | SET_CONFINED)) | SET_FULL |
-		       (seed / 3 % 2 ? SET_RELAXED : 0) | (seed / 6 % 2 ? SET_CONFINED : 0);
+		bits = (bits & ~(uint32_t)SET_CONFINED) | SET_FULL |
+		       (seed / 6 % 2 ? SET_CONFINED : 0);
 	else
 		bits &= ~(uint32_t)SET_FULL;
 	if (bits & SET_CONFINED) /* its certificates have the real time and addresses */

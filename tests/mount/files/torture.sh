@@ -29,3 +29,4 @@ torture 9 200 full,confined,relaxed,kill create,replace,append,resize,name,extra
 torture 95 250 supervise extract
 torture 111 100 pause,crash,supervise burst
 torture 121 100 kill,crash,supervise,relaxed name,burst
+torture 134 200 relaxed s3,burst
