@@ -45,6 +45,8 @@ static enum vs_err VS_MUST_USE delete_everything(struct group_sim *s, struct rep
 		return err;
 	err = snapshot_list(replica_keyspace(r), 0, delete_snapshot, replica_store(r));
 	if (!err)
+		err = group_volumes_delete(&u);
+	if (!err)
 		err = group_delete_all(&u);
 	(void)fs_free(u.fs);
 	return err ? err : store_gc(replica_store(r), NULL, &gc);
