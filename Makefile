@@ -70,7 +70,7 @@ SRC_fs := $(if $(FUSE_LIBS),$(wildcard fs/*.c fs/*/*.c))
 PROTO := build/proto/csi.pb-c
 SRC_tools := $(filter-out %/main.c,$(wildcard tools/*/*.c tools/*/*/*.c)) $(PROTO).c
 SRC_test := $(filter-out tests/lib/fuzz_main.c $(if $(FUSE_LIBS),,tests/lib/power_loss_disk.c),$(wildcard tests/lib/*.c))
-SRC_sim := $(filter-out tests/sim/test_% tests/sim/veristore_sim.c,$(wildcard tests/sim/*.c))
+SRC_sim := $(filter-out tests/sim/test_% tests/sim/veristore_sim.c $(if $(FUSE_LIBS),,tests/sim/fuse_kernel%),$(wildcard tests/sim/*.c))
 ARCHIVES := base engine consensus fs tools test sim
 
 PROGS := veristore veristore-admin veristore-csi veristore-bench
@@ -92,11 +92,14 @@ FUZZERS := $(call progs,tests/fuzz/fuzz_*.c)
 COOP := $(SIM) $(addprefix $(B)/tests/,sim/test_coop sim/test_group_counters sim/test_fs_group \
 	sim/test_client_many sim/test_fs_append sim/test_fs_handover sim/test_fs_late_commit \
 	sim/test_fs_scenario sim/test_fs_named sim/test_fs_queue sim/test_tools_runbook \
-	sim/test_fs_stale_locks sim/test_fs_session_end sim/test_fs_overwrite sim/test_tools_queues) \
+	sim/test_fs_stale_locks sim/test_fs_session_end sim/test_fs_overwrite sim/test_fs_pages sim/test_tools_queues) \
 	$(call progs,tests/sim/test_node*.c tests/sim/test_store_*.c tests/sim/test_fs_client*.c)
-COOP_CALLS := $(addprefix pthread_,create join self mutex_init mutex_destroy mutex_lock mutex_unlock \
+COOP_CALLS := $(addprefix pthread_,create join detach self mutex_init mutex_destroy mutex_lock mutex_unlock \
 	rwlock_init rwlock_destroy rwlock_rdlock rwlock_wrlock rwlock_unlock cond_init \
 	cond_destroy cond_wait cond_timedwait cond_signal cond_broadcast) clock_gettime usleep
+# The calls of fs/fuse that go to a simulated kernel (tests/sim/fuse_kernel.h).
+KERNEL_CALLS := fuse_session_mount write writev statx fchownat open_by_handle_at name_to_handle_at chdir \
+	unshare close_range realpath gettid kill pthread_kill sysconf getpagesize watchdog_start
 
 LOW := $(B)/libconsensus.a $(B)/libengine.a $(B)/libbase.a
 TEST := $(B)/libsim.a $(B)/libtest.a
@@ -129,7 +132,8 @@ $(B)/flags: FORCE
 	@mkdir -p $(@D)
 	@echo '$(CC) $(ALL_CFLAGS) $(LDFLAGS)' | cmp -s - $@ || echo '$(CC) $(ALL_CFLAGS) $(LDFLAGS)' >$@
 
-$(OBJ)/fs/fuse/%.o $(OBJ)/tests/lib/power_loss_disk.o $(OBJ)/tests/unit/test_fs_%.o: private PART_CFLAGS = $(FUSE_CFLAGS)
+$(OBJ)/fs/fuse/%.o $(OBJ)/tests/lib/power_loss_disk.o $(OBJ)/tests/sim/fuse_kernel.o $(OBJ)/tests/unit/test_fs_%.o: \
+	private PART_CFLAGS = $(FUSE_CFLAGS)
 
 # The messages of the CSI driver.  They count as system headers, so that no linter reads them.
 PROTO_USERS := $(wildcard tools/csi/*.c tests/*/*_csi*.c)
@@ -196,6 +200,7 @@ $(COOP) $(addprefix $(B)/tests/,crash/test_alloc_fail crash/test_fs_alloc sim/te
 	LINK_FLAGS += -Wl,-u,__wrap_malloc,--wrap=malloc,--wrap=calloc,--wrap=realloc
 $(B)/tests/unit/test_env_posix: LINK_FLAGS += -Wl,--wrap=pread64,--wrap=pwritev64
 $(COOP): LINK_FLAGS += $(COOP_CALLS:%=-Wl,--wrap=%)
+$(B)/tests/sim/test_fs_pages: LINK_FLAGS += $(KERNEL_CALLS:%=-Wl,--wrap=%)
 $(TESTS_FS): $(B)/%: $(OBJ)/%.o $(TEST) $(B)/libtools.a $(B)/libfs.a $(LOW)
 	$(link) -lcmocka $(TOOL_LIBS) $(LIBS)
 $(TESTS_TOOLS): $(B)/%: $(OBJ)/%.o $(TEST) $(B)/libtools.a $(B)/libfs.a $(LOW)

@@ -10,6 +10,7 @@
 #include "tests/lib/rand.h"
 
 #include <errno.h>
+#include <link.h>
 #include <pthread.h>
 #include <setjmp.h>
 #include <stdio.h>
@@ -34,6 +35,7 @@
 #define FIBERS 8192u
 #define GROUPS 8u
 #define STACK_BYTES (1u << 20)
+#define LOCALS_BYTES 1024u
 #define TURN_NS 1000u
 #define START_NS UINT64_C(1000000000)
 #define REAL_NS UINT64_C(1600000000000000000) /* of 1970 at time 0 */
@@ -41,7 +43,7 @@
 
 struct fiber {
 	const void *waits; /* for a lock, a condition, an end or the time; NULL: it can go on */
-	bool used, fresh, ended, timed_out;
+	bool used, fresh, ended, timed_out, detached;
 	uint32_t group;
 	sigjmp_buf at;
 	void *stack; /* kept for the next one; a fresh one's ucontext_t is at its far end */
@@ -51,6 +53,17 @@ struct fiber {
 	size_t stack_bytes;
 	void *fake_stack;
 };
+
+/* The program's own thread-local segment; that of a library stays shared. */
+static struct {
+	uint8_t *live;
+	size_t bytes; /* 0: shared */
+	uint8_t initial[LOCALS_BYTES];
+	struct {
+		int error;
+		uint8_t bytes[LOCALS_BYTES];
+	} saved[FIBERS];
+} locals;
 
 /* What is in the memory of the pthread types. */
 struct lock {
@@ -73,11 +86,13 @@ static uint64_t trace, turns;
 static struct rnd rnd;
 static uint64_t paused_ns[GROUPS]; /* until then */
 static uint32_t calm, left;        /* locks until the turn ends; 0: it does not */
+static uint32_t preempt_locks, preempt_us;
 
 /* The linker sends the calls of all objects here (--wrap). */
 int __wrap_pthread_create(pthread_t *out, const pthread_attr_t *attr, void *(*entry)(void *),
 			  void *arg);
 int __wrap_pthread_join(pthread_t t, void **result);
+int __wrap_pthread_detach(pthread_t t);
 pthread_t __wrap_pthread_self(void);
 int __wrap_pthread_mutex_init(pthread_mutex_t *m, const pthread_mutexattr_t *attr);
 int __wrap_pthread_mutex_destroy(pthread_mutex_t *m);
@@ -200,6 +215,15 @@ static struct fiber *choose(void)
 	}
 }
 
+static void swap_locals(const struct fiber *to)
+{
+	locals.saved[self - fiber].error = errno;
+	memcpy(locals.saved[self - fiber].bytes, locals.live, locals.bytes);
+	memcpy(locals.live, to->fresh ? locals.initial : locals.saved[to - fiber].bytes,
+	       locals.bytes);
+	errno = locals.saved[to - fiber].error;
+}
+
 /* Whoever may go on does. */
 static void turn(void)
 {
@@ -212,6 +236,8 @@ static void turn(void)
 	if (to == self)
 		return;
 	if (!sigsetjmp(self->at, 0)) {
+		if (locals.bytes)
+			swap_locals(to);
 		leave_stack(to);
 		self = to;
 		if (!to->fresh)
@@ -220,12 +246,6 @@ static void turn(void)
 		setcontext(to->stack);
 	}
 	enter_stack();
-}
-
-void coop_pass(void)
-{
-	if (left && !--left)
-		turn();
 }
 
 /* Until somebody wakes it, or the time comes: then false. */
@@ -239,6 +259,15 @@ static bool wait_for(const void *what, uint64_t until_ns)
 		next_wake_ns = until_ns;
 	turn();
 	return !self->timed_out;
+}
+
+void coop_pass(void)
+{
+	if (preempt_locks && !rnd_below(&rnd, preempt_locks))
+		(void)wait_for(&now_ns, now_ns + (rnd_below(&rnd, preempt_us * UINT64_C(1000)) >>
+						  rnd_below(&rnd, 6)));
+	else if (left && !--left)
+		turn();
 }
 
 /* Those who wait for it, or any one of them. */
@@ -271,6 +300,37 @@ void coop_begin(uint64_t seed, uint32_t calm_)
 	trace = turns = 0;
 	now_ns = START_NS;
 	memset(paused_ns, 0, sizeof paused_ns);
+	preempt_locks = 0;
+}
+
+void coop_preempt(uint32_t locks, uint32_t max_us)
+{
+	preempt_locks = locks;
+	preempt_us = max_us;
+}
+
+/* The first object is the program. */
+static int find_locals(struct dl_phdr_info *info, size_t size, void *unused)
+{
+	(void)size;
+	(void)unused;
+	for (uint32_t n = 0; n < info->dlpi_phnum; n++) {
+		const ElfW(Phdr) *h = &info->dlpi_phdr[n];
+
+		if (h->p_type != PT_TLS)
+			continue;
+		vs_assert(info->dlpi_tls_data && h->p_memsz <= LOCALS_BYTES);
+		memcpy(locals.initial, (void *)(info->dlpi_addr + h->p_vaddr), h->p_filesz);
+		locals.live = info->dlpi_tls_data;
+		locals.bytes = h->p_memsz;
+	}
+	return 1;
+}
+
+void coop_separate_locals(void)
+{
+	dl_iterate_phdr(find_locals, NULL);
+	vs_assert(locals.bytes);
 }
 
 uint32_t coop_group(uint32_t group)
@@ -319,6 +379,7 @@ static void run(void)
 	enter_stack();
 	self->result = self->entry(self->arg);
 	self->ended = true;
+	self->used = !self->detached;
 	set_awake(self, false);
 	wake_waiting(self, true);
 	turn();
@@ -370,7 +431,7 @@ int __wrap_pthread_create(pthread_t *out, const pthread_attr_t *attr, void *(*en
 	f->entry = entry;
 	f->arg = arg;
 	f->group = self->group;
-	f->ended = false;
+	f->ended = f->detached = false;
 	f->used = true;
 	wake(f);
 	*out = (pthread_t)i + 1;
@@ -389,6 +450,28 @@ int __wrap_pthread_join(pthread_t t, void **result)
 		*result = f->result;
 	f->used = false;
 	return 0;
+}
+
+int __wrap_pthread_detach(pthread_t t)
+{
+	struct fiber *f = &fiber[t - 1];
+
+	vs_assert(t > 1 && t <= fibers && f->used && !f->detached);
+	f->detached = true;
+	f->used = !f->ended;
+	return 0;
+}
+
+void coop_await_detached(void)
+{
+	for (uint32_t i = 1; i < fibers;) {
+		if (fiber[i].used && fiber[i].detached) {
+			(void)wait_for(&fiber[i], NEVER);
+			i = 1;
+		} else {
+			i++;
+		}
+	}
 }
 
 /* As with real threads, no id is 0. */

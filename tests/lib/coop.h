@@ -29,6 +29,17 @@
  */
 void coop_begin(uint64_t seed, uint32_t calm);
 
+/*
+ * Until the next coop_begin, a thread is preempted at one in `locks` locks, about, for up to
+ * max_us; mostly for much less.  0: no more.  A thread that only loses its turn is never a round
+ * trip late.
+ */
+void coop_preempt(uint32_t locks, uint32_t max_us);
+/* From now on each thread has its own errno and _Thread_local variables.  Only main is there. */
+void coop_separate_locals(void);
+/* Wait until no thread is left that pthread_detach has been called for. */
+void coop_await_detached(void);
+
 /* Virtual time; it begins at 1 s. */
 uint64_t coop_now_ns(void);
 void coop_sleep(uint32_t seconds);
