@@ -24,6 +24,11 @@ struct scrub_pace {
 struct tier_watch {
 	uint64_t listing_ns, recheck_ns; /* nothing before */
 	struct scrub_pace samples, content;
+	struct chunk_id seen_next; /* of the tier's state */
+	uint64_t busy_ns;          /* when that last changed, or the bucket was last in doubt */
+	bool is_idle;              /* at the last samples */
+	uint64_t backup_sampled_ns;
+	uint64_t survey_ns;            /* no survey of an idle bucket before */
 	uint64_t verified_pack_ns;     /* when the last whole pack was downloaded */
 	_Atomic uint64_t suspect_part; /* the nonce of the last that was missing or altered */
 	uint64_t backup;               /* the nonce of the newest one, once its manifest was read */

@@ -159,6 +159,42 @@ static void the_listing_after_a_start_finds_every_missing_pack(void **state)
 	assert_int_equal(status(&a).damaged, 4);
 }
 
+static uint64_t requests_of_watching(uint32_t seconds)
+{
+	const uint64_t before = status(&a).requests;
+	bool more;
+
+	for (uint32_t ms = 0; ms < seconds * 1000; ms += TIER_PROBE_MS) {
+		env_mem_advance(a.disk, TIER_PROBE_MS / 1000 * TIER_NS_PER_S);
+		ok(tier_step_watch(a.tier, &more));
+	}
+	return status(&a).requests - before;
+}
+
+static void an_idle_bucket_costs_little_and_a_lost_pack_is_found(void **state)
+{
+	enum { DAY_S = 86400, SAMPLES = DAY_S / (TIER_PROBE_MS / 1000) };
+	struct key at = {.len = 0};
+	struct tier_fault fault;
+	bool more;
+
+	(void)state;
+	upload_and_evict(&a);
+	ok(back_up(&a));
+	a.tier->listed = true;
+	assert_true(requests_of_watching(60) >= 2 * packs());
+	(void)requests_of_watching(3600);
+	assert_in_range(requests_of_watching(DAY_S), SAMPLES, SAMPLES + 800);
+
+	/* One sample could find only one of them. */
+	env_mem_advance(a.disk, 1800 * TIER_NS_PER_S);
+	objstore_mem_lose(&bucket, "/packs/");
+	ok(tier_step_watch(a.tier, &more));
+	for (uint32_t i = 0; i < 4; i++)
+		ok(tier_fault_next(a.tier, &at, &fault));
+	assert_true(status(&a).state.missing);
+}
+
 static void metadata_that_rots_is_found_in_turn(void **state)
 {
 	bool more;
@@ -413,6 +449,7 @@ int main(void)
 		TEST(a_pack_that_rots_is_found_in_turn),
 		TEST(a_start_downloads_no_pack),
 		TEST(the_listing_after_a_start_finds_every_missing_pack),
+		TEST(an_idle_bucket_costs_little_and_a_lost_pack_is_found),
 		TEST(metadata_that_rots_is_found_in_turn),
 		TEST(only_its_own_success_cures_a_failed_check),
 		TEST(handing_over_does_not_cure_a_failed_check),

@@ -8,6 +8,9 @@
  *   CONTENT   the leader, every CONTENT_S          the next part, and if it is due the next pack
  *   REPORT    tier_scrub                           everything, and it repairs at once
  *
+ * Requests cost money, so an idle bucket gets only one sample each time.  The leader then repeats
+ * the LISTING as a survey, which finds missing objects as fast with far fewer requests.
+ *
  * Each node looks for itself, because it may use another endpoint than the leader.  A listing shows
  * neither that an object is archived nor that the server fails on it, and a sample does not show
  * that it was altered.  Nothing here permits an eviction, which makes its own proof (E41).
@@ -24,7 +27,10 @@
 
 /* Not fewer: an eviction during an outage spares only the packs that are known to fail. */
 #define SAMPLE_PACKS 16u
-#define SAMPLE_OTHERS 4u /* parts of the newest backup, and garbage packs that it names */
+#define SAMPLE_OTHERS 4u  /* parts of the newest backup, and garbage packs that it names */
+#define IDLE_AFTER_S 600u /* without an upload or a fault */
+#define SURVEY_S 1800u    /* between surveys, for each page of the listing */
+#define LISTING_PAGE_OBJECTS 1000u
 #define CONTENT_S 600u
 #define CONTENT_PASS_S (30u * 86400) /* the least time in which all packs are downloaded */
 #define PROBE_NS (TIER_PROBE_MS * (TIER_NS_PER_S / 1000))
@@ -153,7 +159,7 @@ static enum vs_err sample_pack(struct scrub *s)
 		return err;
 	/* These have no effect if the pack was retired meanwhile. */
 	tier_fault_add_damage(s->t, &p->id, 1);
-	if (s->depth == DEPTH_SAMPLE)
+	if (s->depth == DEPTH_SAMPLE || s->t->listed)
 		tier_report_lost_pack(s->t, &s->st);
 	return tier_faults_store(s->t);
 }
@@ -594,15 +600,44 @@ static enum vs_err sample_garbage(struct scrub *s)
 	return err == VS_ERR_END ? VS_OK : err;
 }
 
-static enum vs_err take_samples(struct scrub *s)
+static enum vs_err sample_backup(struct scrub *s)
 {
 	enum vs_err err = sample_manifest(s);
 
 	for (uint32_t i = 0; !err && i < SAMPLE_OTHERS && i < s->t->watch.manifest.count; i++)
 		err = next_part(s);
-	if (!err)
-		err = sample_garbage(s);
-	for (uint32_t i = 0; !err && i < SAMPLE_PACKS && i < s->st.packs; i++)
+	return err ? err : sample_garbage(s);
+}
+
+static bool is_idle(struct tier *t, const struct tier_state *st)
+{
+	const uint64_t now_ns = store_mono_ns(t->store);
+	struct tier_watch *w = &t->watch;
+	struct tier_status faults = {.state = *st};
+
+	tier_faults_status(t, &faults);
+	if (chunk_id_cmp(st->next, w->seen_next) || st->missing || faults.damaged ||
+	    *faults.error || bucket_refuses_reads(t) || bucket_fails_check(t, NULL))
+		w->busy_ns = now_ns;
+	w->seen_next = st->next;
+	return now_ns - w->busy_ns >= IDLE_AFTER_S * TIER_NS_PER_S;
+}
+
+/* The one sample of an idle bucket shows that the link still carries full packets. */
+static enum vs_err take_samples(struct scrub *s)
+{
+	const uint64_t now_ns = store_mono_ns(s->t->store);
+	struct tier_watch *w = &s->t->watch;
+	uint32_t count;
+	enum vs_err err;
+
+	w->is_idle = is_idle(s->t, &s->st);
+	count = w->is_idle ? 1 : SAMPLE_PACKS;
+	if (w->is_idle && now_ns < w->backup_sampled_ns + SURVEY_S * TIER_NS_PER_S)
+		return s->st.packs ? next_pack_in_turn(s) : next_part(s);
+	w->backup_sampled_ns = now_ns;
+	err = sample_backup(s);
+	for (uint32_t i = 0; !err && i < count && i < s->st.packs; i++)
 		err = next_pack_in_turn(s);
 	return err;
 }
@@ -650,15 +685,27 @@ static void begin_pacing(struct tier *t, const struct tier_state *st)
 	w->samples.at.part = tier_random(t);
 	w->content.at = w->samples.at;
 	/* A start downloads nothing. */
-	w->verified_pack_ns = store_mono_ns(t->store);
+	w->busy_ns = w->verified_pack_ns = store_mono_ns(t->store);
 	w->content.due_ns = w->verified_pack_ns + CONTENT_S * TIER_NS_PER_S;
 }
 
 /* A former leader repeats a check that has failed, or each handover would hide the failure. */
-static bool verifies_content(struct tier *t)
+static bool leads_check(struct tier *t, enum bucket_check check)
 {
-	return !t->group.prepare || !t->store->follows ||
-	       bucket_owes_check(t, BUCKET_CHECK_CONTENT);
+	return !t->group.prepare || !t->store->follows || bucket_owes_check(t, check);
+}
+
+static enum vs_err survey_if_due(struct tier *t, const struct tier_state *st)
+{
+	const uint64_t now_ns = store_mono_ns(t->store);
+	struct tier_watch *w = &t->watch;
+	const uint64_t pages = 1 + (st->packs + w->manifest.count) / LISTING_PAGE_OBJECTS;
+
+	if (!t->listed || st->mode != TIER_ACTIVE || now_ns < w->survey_ns || bucket_is_down(t) ||
+	    !(w->is_idle || bucket_owes_check(t, BUCKET_CHECK_LISTING)))
+		return VS_OK;
+	w->survey_ns = now_ns + pages * SURVEY_S * TIER_NS_PER_S;
+	return bucket_note_check(t, BUCKET_CHECK_LISTING, tier_scrub_listing(t), &w->survey_ns);
 }
 
 /* A download that breaks off each time is not repeated at the speed of the line. */
@@ -691,7 +738,9 @@ enum vs_err tier_step_watch(struct tier *t, bool *more)
 	err = step_if_due(t, &st, DEPTH_SAMPLE);
 	if (!err && now_ns >= t->watch.recheck_ns)
 		err = recheck_faults(t);
-	if (!err && verifies_content(t))
+	if (!err && leads_check(t, BUCKET_CHECK_LISTING))
+		err = survey_if_due(t, &st);
+	if (!err && leads_check(t, BUCKET_CHECK_CONTENT))
 		err = step_if_due(t, &st, DEPTH_CONTENT);
 	return err ? err : tier_faults_store(t);
 }
