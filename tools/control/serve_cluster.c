@@ -449,20 +449,27 @@ static enum vs_err check_majority(struct replica *r, uint32_t id, const char *ac
 	return VS_ERR_BUSY;
 }
 
+static bool has_other_voter(struct node *n, uint32_t id)
+{
+	struct node_status st;
+
+	node_status(n, &st);
+	for (const struct node_peer *p = st.peer; p < node_status_end(&st); p++)
+		if (p->id != id && p->member == MEMBER_VOTER)
+			return true;
+	return false;
+}
+
 /* Nothing can be fetched from a node that is down, and its directory stays as it is. */
 static bool can_supply_data(struct node *n, uint32_t id)
 {
-	uint32_t voters = 0;
 	struct node_status st;
-	bool reachable = false;
 
 	node_status(n, &st);
-	for (const struct node_peer *p = st.peer; p < node_status_end(&st); p++) {
-		voters += p->id != id && p->member == MEMBER_VOTER;
-		reachable |=
-			p->id == id && p->reported && !(p->health.faults & NODE_FAULT_UNREACHABLE);
-	}
-	return reachable && voters;
+	for (const struct node_peer *p = st.peer; p < node_status_end(&st); p++)
+		if (p->id == id)
+			return p->reported && !(p->health.faults & NODE_FAULT_UNREACHABLE);
+	return false;
 }
 
 /* A node that has removed itself can propose nothing, so it leaves this to the others. */
@@ -503,6 +510,11 @@ static enum vs_err remove_member(struct replica *r, uint32_t id, const struct vs
 	enum vs_err err = check_majority(r, id, "removing", false, why);
 	const bool is_checked = can_supply_data(replica_node(r), id);
 
+	if (!err && !has_other_voter(replica_node(r), id)) {
+		snprintf(why, ADMIN_WHY_MAX, "node %u is the only voter; add another member first",
+			 id);
+		return VS_ERR_BUSY;
+	}
 	admin_put_number(out, "unchecked", !is_checked);
 	if (!err && is_checked)
 		err = verify_other_copy(r, id, progress, why);

@@ -70,6 +70,7 @@ json .ok restart
 json .ok reload
 json true member add --standby "2@$(cl_addr 2)"
 json true member remove 2
+vs_expect 3 'is the only voter' cl_admin 1 member remove 1
 json '.commands | length > 9' history
 fusermount3 -uz "$MNT"
 fusermount3 -u m1 || fail "cannot unmount"
