@@ -6,6 +6,7 @@
 #include "fs/snapshot/restore.h"
 #include "tools/common/logfile.h"
 #include "tools/config/config.h"
+#include "tools/control/pace.h"
 #include "tools/control/serve_access.h"
 #include "tools/control/serve_activity.h"
 #include "tools/control/serve_backup.h"
@@ -26,27 +27,29 @@
 #include "tools/control/serve_volume_heir.h"
 #include "tools/health/damaged_files.h"
 
-/* --- long work leaves the machine usable: it rests as long as it worked ------------------ */
+/* --- long work leaves the machine usable --- */
 
-#define REST_NS_MIN 1000000u /* a shorter sleep takes far longer than requested */
-#define REST_NS_MAX 50000000u
 #define NS_PER_S UINT64_C(1000000000)
 
 struct paced {
 	const struct vs_progress *progress;
-	uint64_t worked_from_ns;
+	struct store *store;
+	struct work_pace pace;
 };
+
+static struct paced paced_begin(struct store *s, const struct vs_progress *progress)
+{
+	return (struct paced){progress, s, work_pace_begin(store_last_index(s), opstats_now_ns())};
+}
 
 static bool paced_step(void *arg, uint64_t done, uint64_t total)
 {
 	struct paced *p = arg;
-	uint64_t worked = opstats_now_ns() - p->worked_from_ns;
-	struct timespec rest = {0, (long)(worked < REST_NS_MAX ? worked : REST_NS_MAX)};
+	const uint64_t rest_ns =
+		work_pace_rest_ns(&p->pace, store_last_index(p->store), opstats_now_ns());
 
-	if (worked >= REST_NS_MIN) {
-		nanosleep(&rest, NULL);
-		p->worked_from_ns = opstats_now_ns();
-	}
+	if (rest_ns)
+		nanosleep(&(struct timespec){0, (long)rest_ns}, NULL);
 	return p->progress->step(p->progress->arg, done, total);
 }
 
@@ -78,7 +81,7 @@ static enum vs_err gc(void *arg, struct bytes request, const struct vs_progress 
 	const struct admin_commands *c = arg;
 	struct store_gc_result r = {0};
 	uint64_t dead_bytes = 0;
-	struct paced p = {progress, opstats_now_ns()};
+	struct paced p = paced_begin(c->store, progress);
 	struct vs_progress slow = {paced_step, &p};
 	enum vs_err err;
 
@@ -105,7 +108,7 @@ static enum vs_err scrub(void *arg, struct bytes request, const struct vs_progre
 {
 	const struct admin_commands *c = arg;
 	struct store_scrub_result r = {0};
-	struct paced p = {progress, opstats_now_ns()};
+	struct paced p = paced_begin(c->store, progress);
 	struct vs_progress slow = {paced_step, &p};
 	struct node *n = replica_node(c->replica);
 	uint64_t id = store_now_ns(c->store);

@@ -11,6 +11,7 @@
 #include "fs/snapshot/restore.h"
 #include "tools/common/human.h"
 #include "tools/common/logfile.h"
+#include "tools/control/pace.h"
 #include "tools/control/snapshot_scheduler.h"
 #include "tools/health/damaged_files.h"
 
@@ -23,7 +24,7 @@
 #define DELAY_S 600u  /* a daemon that starts has other things to do */
 #define SAMPLES 61u   /* an hour */
 #define OVERDUE_S 60u /* allows for an election, and for clocks that differ */
-/* A scrub works a fifth of the time. */
+/* A scrub that nobody waits for works a fifth of the time. */
 #define REST 4u
 #define REST_MS_MAX 500u
 #define SWEEP_RETRY_S 30u
@@ -42,6 +43,8 @@ struct maintenance {
 	uint64_t tried_ns; /* real time of the last try of ours */
 	uint64_t started_ns, timers_saved_ns;
 	uint64_t worked_ns; /* when the scrub last rested */
+	bool is_awaited;    /* the scrub is, and so keeps this pace: */
+	struct work_pace pace;
 	bool full;
 	bool has_seen_tier;
 	bool resume;             /* a scrub was under way when the daemon last stopped */
@@ -307,7 +310,11 @@ static void log_damaged_chunks(struct maintenance *k)
 static bool step(void *arg, uint64_t done, uint64_t total)
 {
 	struct maintenance *k = arg;
-	uint64_t worked = clock_mono_ns() - k->worked_ns, ms = worked * REST / 1000000;
+	const uint64_t now_ns = clock_mono_ns();
+	const uint64_t rest_ns =
+		k->is_awaited ? work_pace_rest_ns(&k->pace, store_last_index(k->store), now_ns)
+			      : (now_ns - k->worked_ns) * REST;
+	const uint64_t ms = rest_ns / 1000000;
 	bool go = rest(k, ms < REST_MS_MAX ? (uint32_t)ms : REST_MS_MAX);
 
 	(void)done;
@@ -348,6 +355,8 @@ static void scrub_if_due(struct maintenance *k)
 	if (!wanted && !k->resume && !scrub_is_due(k))
 		return;
 	k->worked_ns = clock_mono_ns();
+	k->is_awaited = wanted != 0;
+	k->pace = work_pace_begin(store_last_index(k->store), k->worked_ns);
 	if (k->resume && !wanted) {
 		logfile(LOG_ID_SCRUBBED, "resuming the interrupted scrub");
 		err = store_scrub_resume(k->store, &p, &r);
