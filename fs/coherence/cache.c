@@ -17,12 +17,16 @@ static bool recall(void *arg, const struct replica_recall *c, bool own)
 {
 	struct fs *fs = arg;
 
+	if (own && grants_has_deferred(fs->coherence->grants) && !delegation_is_held(fs, c->id))
+		grants_recall_deferred(fs->coherence->grants, true);
 	return grants_recall(fs->coherence->grants, fs_now_ms(fs), c, own);
 }
 
 enum vs_err cache_start(struct fs *fs)
 {
-	const enum vs_err err = fs->coherence->grants ? delegations_start(fs, recall) : VS_OK;
+	const enum vs_err err = fs->coherence->grants
+					? delegations_start(fs, recall, fs->coherence->grants)
+					: VS_OK;
 
 	if (!err && fs->coherence->grants)
 		replica_lease_attach(fs->replica, fs->config.lease_ms, recall, fs);
@@ -39,6 +43,25 @@ void cache_set_kernel(struct fs *fs, const struct grant_kernel *kernel)
 {
 	if (fs->coherence->grants)
 		grants_set_kernel(fs->coherence->grants, kernel);
+}
+
+void cache_note_request(struct fs *fs, uint64_t id, uint32_t caller)
+{
+	if (fs->coherence->grants)
+		grants_note_request(fs->coherence->grants, id, caller);
+}
+
+void cache_begin_change(struct fs *fs, uint64_t dir, uint32_t view, uint32_t caller)
+{
+	/* Through an alias, the kernel changes another inode than the one with the grant. */
+	if (fs->coherence->grants && !view)
+		grants_begin_change(fs->coherence->grants, dir, caller);
+}
+
+void cache_end_changes(struct fs *fs, bool succeeds)
+{
+	if (fs->coherence->grants)
+		grants_end_changes(fs->coherence->grants, succeeds);
 }
 
 void cache_answered(struct fs *fs, bool kernel_drops, uint32_t caller)
@@ -188,7 +211,7 @@ static enum vs_err VS_MUST_USE stat_removed_dir(struct coherence *co, uint64_t i
 	return VS_OK;
 }
 
-enum vs_err cache_getattr(struct fs *fs, uint64_t id, struct vfs_attr *out)
+enum vs_err cache_getattr(struct fs *fs, uint64_t id, uint32_t caller, struct vfs_attr *out)
 {
 	struct grant grant = {0};
 	struct object_raw raw;
@@ -197,7 +220,8 @@ enum vs_err cache_getattr(struct fs *fs, uint64_t id, struct vfs_attr *out)
 
 	/* The recall of an unused grant would make the kernel ignore the reply to a seek. */
 	if (fs->coherence->grants && !record_get(fs, id, &raw, &o) && !owner_is_possible(fs, &o))
-		grant = grants_give(fs->coherence->grants, fs->replica, fs_now_ms(fs), id, NULL);
+		grant = grants_give(fs->coherence->grants, fs->replica, fs_now_ms(fs), id,
+				    (struct grant_request){.caller = caller});
 	err = draft_stat_id(fs, id, out);
 	if (!err)
 		cache_note_found(fs, out);
@@ -207,9 +231,32 @@ enum vs_err cache_getattr(struct fs *fs, uint64_t id, struct vfs_attr *out)
 	return err;
 }
 
+/*
+ * A new file has an owner, but another mount can become one only by a change of the record, which
+ * is recalled.  The kernel forgets the size and the times at its first write, so it never has those
+ * of a draft that may be lost.
+ */
+void cache_grant_created(struct fs *fs, const struct vfs_call *c, uint64_t dir, struct bytes name,
+			 struct vfs_attr *a)
+{
+	const struct grant_name as = {dir, grant_name_hash(dir, name), .is_dir = true};
+	const struct grant_request to = {c->thread, dir, S_ISDIR(a->mode) ? &as : NULL};
+	struct grant grant;
+
+	if (!fs->coherence->grants || c->view || !delegation_is_held(fs, a->id))
+		return;
+	grant = grants_give(fs->coherence->grants, fs->replica, fs_now_ms(fs), a->id, to);
+	/* No other mount has come before the grant, and here the kernel has locked the way to it.
+	 */
+	if (delegation_is_held(fs, a->id)) {
+		a->grant = grant;
+		cache_note_found(fs, a);
+	}
+}
+
 /* The names of files are granted only in listings, where their use is imminent. */
 struct grant cache_grant_name(struct fs *fs, uint64_t dir, struct bytes name, bool listed,
-			      uint64_t *id)
+			      uint32_t caller, uint64_t *id)
 {
 	struct object_entry e = {0};
 	struct grant grant = {0};
@@ -225,7 +272,8 @@ struct grant cache_grant_name(struct fs *fs, uint64_t dir, struct bytes name, bo
 					      listed};
 
 		grant = grants_give(fs->coherence->grants, fs->replica, fs_now_ms(fs), e.object,
-				    named ? &as : NULL);
+				    (struct grant_request){.caller = caller,
+							   .name = named ? &as : NULL});
 		/* A change of an ACL may have gone unseen.  Only a GETATTR makes the kernel ask. */
 		if (fs->coherence->unobserved > 1 && (o.flags & OBJECT_HAS_XATTR))
 			grant.attr_ms = 0;

@@ -39,7 +39,8 @@ bool cache_is_current(struct fs *fs, uint64_t id);
 void cache_await_fences(struct fs *fs, uint64_t dir);
 
 /* vfs_getattr that also sets out->grant. */
-enum vs_err VS_MUST_USE cache_getattr(struct fs *fs, uint64_t id, struct vfs_attr *out);
+enum vs_err VS_MUST_USE cache_getattr(struct fs *fs, uint64_t id, uint32_t caller,
+				      struct vfs_attr *out);
 /*
  * A lookup has its directory's lock, so it does not wait for a silent holder of what it finds.
  * True: there is one.  *out has the stored attributes, which the kernel has to ask for again.
@@ -47,10 +48,16 @@ enum vs_err VS_MUST_USE cache_getattr(struct fs *fs, uint64_t id, struct vfs_att
 bool cache_find_withheld(struct fs *fs, uint64_t dir, struct bytes name, struct vfs_attr *out);
 /* Call before a lookup: the grant for the object *id of a name.  listed: within a listing. */
 struct grant cache_grant_name(struct fs *fs, uint64_t dir, struct bytes name, bool listed,
-			      uint64_t *id);
+			      uint32_t caller, uint64_t *id);
 /* Call after it, with its result. */
 void cache_note_found(struct fs *fs, const struct vfs_attr *a);
-/* See grants_answered. */
+/* The call has just made object *a under that name.  Set a->grant, if it is delegated. */
+void cache_grant_created(struct fs *fs, const struct vfs_call *c, uint64_t dir, struct bytes name,
+			 struct vfs_attr *a);
+/* See grants_note_request, grants_begin_change, grants_end_changes and grants_answered. */
+void cache_note_request(struct fs *fs, uint64_t id, uint32_t caller);
+void cache_begin_change(struct fs *fs, uint64_t dir, uint32_t view, uint32_t caller);
+void cache_end_changes(struct fs *fs, bool succeeds);
 void cache_answered(struct fs *fs, bool kernel_drops, uint32_t caller);
 
 /* On a single node under a supervisor, whose worker may die before the kernel hears of a change. */

@@ -32,7 +32,7 @@ enum vs_err VS_MUST_USE vfs_lookup(struct fs *fs, uint64_t dir, struct bytes nam
 				   struct vfs_attr *out);
 /* The same, and it sets out->grant (cache.h).  listed: for an entry of a listing. */
 enum vs_err VS_MUST_USE vfs_lookup_cached(struct fs *fs, uint64_t dir, struct bytes name,
-					  bool listed, struct vfs_attr *out);
+					  bool listed, uint32_t caller, struct vfs_attr *out);
 /* Make a directory, an empty file, a socket, a fifo or a device (mode says which). */
 enum vs_err VS_MUST_USE vfs_make(struct fs *fs, struct vfs_call *c, uint64_t dir, struct bytes name,
 				 uint32_t mode, uint64_t rdev, struct vfs_attr *out);

@@ -20,13 +20,19 @@ static struct keyspace *base_of(void *fs)
 
 static enum vs_err get(void *fs, const struct key *k, void *buf, size_t cap, size_t *len)
 {
-	return queue_get(delegations_of(fs)->queue, k, buf, cap, len);
+	const enum vs_err err = queue_get(delegations_of(fs)->queue, k, buf, cap, len);
+
+	grants_recall_deferred(delegations_of(fs)->grants, false);
+	return err;
 }
 
 static enum vs_err scan(void *fs, const struct key *prefix, const struct key *first,
 			keyspace_scan_fn each, void *arg)
 {
-	return queue_scan(delegations_of(fs)->queue, prefix, first, each, arg);
+	const enum vs_err err = queue_scan(delegations_of(fs)->queue, prefix, first, each, arg);
+
+	grants_recall_deferred(delegations_of(fs)->grants, false);
+	return err;
 }
 
 static enum vs_err chunk_read(void *fs, uint64_t index, uint32_t data_off, uint32_t off, void *buf,
@@ -146,6 +152,7 @@ static enum vs_err VS_MUST_USE drop_strays(struct fs *fs)
 	struct delegations *all = delegations_of(fs);
 	enum vs_err err = queue_await(all->queue, queue_end(all->queue));
 
+	grants_recall_deferred(all->grants, true);
 	if (!err || err == VS_ERR_LOST)
 		err = delegation_drop_all(all->base, fs->session, false, NULL);
 	if (err && err != VS_ERR_ROFS)
@@ -199,12 +206,14 @@ static void find_returns(struct fs *fs, struct returns *r)
 	r->is_urgent |= all->is_recalled || !unused_ms;
 	all->is_recalled = false;
 	r->count = 0;
-	for (const struct delegation *d = all->table.slot;
+	for (struct delegation *d = all->table.slot;
 	     all->table.count && d < all->table.slot + DELEGATED_SLOTS && r->count < RETURNS_MAX &&
 	     r->count < most;
 	     d++)
-		if (d->is_taken && (d->is_due || now_ms >= d->used_ms + unused_ms))
+		if (d->is_taken && (d->is_due || now_ms >= d->used_ms + unused_ms)) {
+			d->is_due = true; /* no recall is deferred for it from now on */
 			r->id[r->count++] = d->id;
+		}
 	mutex_unlock(&all->mutex);
 }
 
@@ -221,8 +230,10 @@ static enum vs_err VS_MUST_USE give_back(struct fs *fs, struct returns *r,
 	find_returns(fs, r);
 	for (uint32_t n = 0; n < r->count; n++)
 		delegation_txn_set(&t, r->id[n], fs->session, false);
-	if (r->count)
+	if (r->count) {
+		grants_recall_deferred(all->grants, true);
 		err = queue_add(all->queue, &t, NULL, ticket);
+	}
 	mutex_lock(&all->mutex);
 	for (uint32_t n = 0; !err && n < r->count; n++)
 		delegated_remove(&all->table, r->id[n]);
@@ -396,11 +407,12 @@ enum vs_err delegations_resume(struct fs *fs)
 	return err ? err : drop_strays(fs);
 }
 
-enum vs_err delegations_start(struct fs *fs, replica_recall_fn recall)
+enum vs_err delegations_start(struct fs *fs, replica_recall_fn recall, struct grants *grants)
 {
 	struct delegations *all = delegations_of(fs);
 	const enum vs_err err = worker_start(&all->worker, step, fs);
 
+	all->grants = grants;
 	if (!err && fs->config.durability != FS_DURABILITY_STRICT)
 		all->recall = recall;
 	return err;
@@ -411,5 +423,6 @@ bool delegations_stop(struct fs *fs)
 	struct delegations *all = delegations_of(fs);
 
 	all->recall = NULL;
+	grants_recall_deferred(atomic_exchange(&all->grants, NULL), true);
 	return worker_stop(&all->worker);
 }

@@ -31,7 +31,8 @@ void delegations_free(struct fs *fs);
 /* Store the last worker's queue, and give its delegations back.  Errors of a proposal. */
 enum vs_err VS_MUST_USE delegations_resume(struct fs *fs);
 /* Take delegations from now on.  recall withdraws the kernel's caches, with fs as its argument. */
-enum vs_err VS_MUST_USE delegations_start(struct fs *fs, replica_recall_fn recall);
+enum vs_err VS_MUST_USE delegations_start(struct fs *fs, replica_recall_fn recall,
+					  struct grants *grants);
 /* The queue and the delegations outlast this.  False: it was not started. */
 bool delegations_stop(struct fs *fs);
 

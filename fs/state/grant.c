@@ -6,6 +6,9 @@
 
 #define SLOTS 65536u
 #define FENCES 64u
+#define CHANGES 64u
+#define BIRTHS 1021u
+#define ANY_READER UINT32_MAX
 #define SHARED_DIRS 1024u
 #define SHARED_MS 30000u    /* after a fence that only time could end, no names are granted there */
 #define KEPT_MS 30000u      /* a slot remembers for so long a name that another node removed */
@@ -17,7 +20,19 @@ struct slot {
 	uint64_t attr_ms, name_ms; /* when the kernel has certainly forgotten them */
 	uint64_t kept_ms;          /* no other object takes the slot before */
 	uint32_t name;             /* grant_name_hash of the one that the kernel may use; 0: none */
+	uint32_t reader;           /* with has_times: the thread that got them, or ANY_READER */
 	bool is_dir;
+	bool has_times;  /* the kernel may have what a change of a name outdates */
+	bool is_newborn; /* the reply under way creates the inode */
+};
+
+/* A directory in which `thread` changes a name for the kernel. */
+struct change {
+	uint64_t dir;
+	pthread_t thread;
+	uint32_t caller;
+	bool is_deferred; /* the kernel has the old times until `caller` has returned */
+	bool is_answered; /* it is kept only for that reason */
 };
 
 enum fence_state {
@@ -34,6 +49,11 @@ struct fence {
 	uint32_t caller; /* not 0: the fence also ends when this thread has returned */
 };
 
+/* The last object that was created in a directory with a grant. */
+struct birth {
+	uint64_t dir, id;
+};
+
 struct grants {
 	uint32_t lease_ms;
 	struct mutex mutex;
@@ -41,6 +61,10 @@ struct grants {
 	struct grant_kernel kernel;
 	uint32_t fence_count;
 	struct fence fence[FENCES];
+	_Atomic uint32_t deferred_count;
+	uint32_t change_count;
+	struct change change[CHANGES];
+	struct birth birth[BIRTHS];
 	uint64_t shared_ms[SHARED_DIRS], shared_all_ms;
 	struct slot slot[SLOTS];
 };
@@ -107,8 +131,9 @@ static bool is_fenced(struct grants *g, uint64_t now, uint64_t dir, uint32_t cal
 
 /* The lease is checked under the mutex, so a recall either finds the grant or prevents it. */
 struct grant grants_give(struct grants *g, struct replica *replica, uint64_t now, uint64_t id,
-			 const struct grant_name *name)
+			 struct grant_request to)
 {
+	const struct grant_name *name = to.name;
 	struct slot *s = slot_of(g, id);
 	struct grant grant = {0};
 	struct replica_cover cover;
@@ -124,7 +149,14 @@ struct grant grants_give(struct grants *g, struct replica *replica, uint64_t now
 	if (cover.until_ms > now + g->lease_ms / 4)
 		cover.until_ms = now + g->lease_ms / 4;
 	if (cover.object && !is_fenced(g, now, id, 0)) {
+		const bool has_other = now < s->attr_ms && s->has_times && s->reader != to.caller;
+
 		grant.attr_ms = cover.until_ms;
+		s->reader = to.caller && !has_other ? to.caller : ANY_READER;
+		s->has_times = true;
+		s->is_newborn |= to.created_in != 0;
+		if (to.created_in)
+			g->birth[to.created_in % BIRTHS] = (struct birth){to.created_in, id};
 		s->attr_ms = now + g->lease_ms;
 	}
 	if (name && cover.names && (name->is_dir || cover.object) &&
@@ -170,11 +202,113 @@ static bool recall_attributes(struct grants *g, uint64_t now, uint64_t id) REQUI
 	if (s->id != id || now >= s->attr_ms)
 		return true;
 	/* An unknown inode may be in a reply that the kernel has not processed yet. */
-	if (!g->kernel.drop_attributes(g->kernel.arg, id))
+	if (s->is_newborn || !g->kernel.drop_attributes(g->kernel.arg, id))
 		return false;
 	s->attr_ms = 0;
+	s->has_times = false;
 	return true;
 }
+
+/* --- the kernel's own changes --- */
+
+static void note_use(struct grants *g, uint64_t id) REQUIRES(g->mutex)
+{
+	struct slot *s = slot_of(g, id);
+
+	s->is_newborn &= s->id != id;
+}
+
+static void remove_change(struct grants *g, struct change *c) REQUIRES(g->mutex)
+{
+	g->deferred_count -= c->is_deferred;
+	*c = g->change[--g->change_count];
+}
+
+static bool is_served_here(const struct change *c)
+{
+	return !c->is_answered && pthread_equal(c->thread, pthread_self());
+}
+
+/* The inode is in use during the change, and without it the kernel has no old times either. */
+static void recall_directory(struct grants *g, struct change *c) REQUIRES(g->mutex)
+{
+	if (g->kernel.drop_attributes)
+		(void)recall_attributes(g, 0, c->dir);
+	remove_change(g, c);
+}
+
+void grants_note_request(struct grants *g, uint64_t id, uint32_t caller)
+{
+	mutex_lock(&g->mutex);
+	note_use(g, id);
+	for (uint32_t n = g->change_count; caller && n--;)
+		if (g->change[n].is_answered && g->change[n].caller == caller)
+			remove_change(g, &g->change[n]);
+	mutex_unlock(&g->mutex);
+}
+
+void grants_begin_change(struct grants *g, uint64_t dir, uint32_t caller)
+{
+	struct slot *s = slot_of(g, dir);
+
+	mutex_lock(&g->mutex);
+	if (g->birth[dir % BIRTHS].dir == dir)
+		note_use(g, g->birth[dir % BIRTHS].id);
+	/* The kernel would accept the old times from another thread's late reply. */
+	if (s->id == dir && !s->is_newborn && g->change_count < CHANGES &&
+	    (!s->has_times || s->reader == caller)) {
+		g->change[g->change_count++] =
+			(struct change){dir, pthread_self(), caller, .is_deferred = s->has_times};
+		g->deferred_count += s->has_times;
+		s->has_times = false;
+	}
+	mutex_unlock(&g->mutex);
+}
+
+void grants_end_changes(struct grants *g, bool succeeds)
+{
+	mutex_lock(&g->mutex);
+	for (uint32_t n = g->change_count; n--;) {
+		struct change *c = &g->change[n];
+
+		if (!is_served_here(c))
+			continue;
+		if (!c->is_deferred)
+			remove_change(g, c);
+		else if (succeeds)
+			c->is_answered = true;
+		else
+			recall_directory(g, c);
+	}
+	mutex_unlock(&g->mutex);
+}
+
+bool grants_has_deferred(const struct grants *g)
+{
+	return g->deferred_count;
+}
+
+void grants_recall_deferred(struct grants *g, bool own)
+{
+	if (!g || !grants_has_deferred(g))
+		return;
+	mutex_lock(&g->mutex);
+	for (uint32_t n = g->change_count; n--;)
+		if (g->change[n].is_deferred && (own || !is_served_here(&g->change[n])))
+			recall_directory(g, &g->change[n]);
+	mutex_unlock(&g->mutex);
+}
+
+/* Whether this thread changes a name in directory id, and no recall is due for that. */
+static bool is_left_to_kernel(struct grants *g, uint64_t id) REQUIRES(g->mutex)
+{
+	for (const struct change *c = g->change; c < g->change + g->change_count; c++)
+		if (c->dir == id && is_served_here(c))
+			return !slot_of(g, id)->has_times;
+	return false;
+}
+
+/* --- recalls --- */
 
 static bool fence(struct grants *g, uint64_t now, uint64_t dir, uint64_t until_ms, bool own)
 	REQUIRES(g->mutex)
@@ -223,8 +357,9 @@ bool grants_recall(struct grants *g, uint64_t now, const struct replica_recall *
 	bool done;
 
 	mutex_lock(&g->mutex);
-	done = !g->kernel.drop_attributes ||
-	       (recall_attributes(g, now, c->id) && recall_name(g, now, c, own));
+	done = !g->kernel.drop_attributes || (((own && !c->dir && is_left_to_kernel(g, c->id)) ||
+					       recall_attributes(g, now, c->id)) &&
+					      recall_name(g, now, c, own));
 	mutex_unlock(&g->mutex);
 	return done;
 }

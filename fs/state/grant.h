@@ -7,6 +7,15 @@
  * directory is fenced.  Its attributes are recalled, so each path walk through it sends
  * GETATTR, and the reply waits until the cached name has expired.
  *
+ * When the kernel has changed a name, it forgets the times, size and link count of the directory
+ * (fuse_dir_changed), but keeps the permissions.  So its further changes there need no recall until
+ * the next grant.  The first one needs it only if somebody else can see that change before its call
+ * returns.  While all its objects are delegated, the recall is therefore *deferred*: it is due
+ * before another thread uses what it has read, and before a delegation ends.
+ *
+ * A notification does not void the reply that creates an inode either (fuse_iget).  So its grant
+ * can be recalled only after a request for that inode, or the next change in its directory.
+ *
  * The kernel counts a timeout from when it processes the reply.  A grant lasts lease_ms / 4
  * and is taken to be gone after lease_ms; the difference is the allowed scheduling delay.
  *
@@ -54,9 +63,25 @@ void grants_free(struct grants *g);
 /* Nothing is granted without a kernel (NULL). */
 void grants_set_kernel(struct grants *g, const struct grant_kernel *kernel);
 
-/* Grant the attributes of id, and its name unless that is NULL.  Call before reading them. */
+/* The request whose reply carries a grant. */
+struct grant_request {
+	uint32_t caller;     /* its thread; 0: unknown */
+	uint64_t created_in; /* the directory, if the request has made the object; else 0 */
+	const struct grant_name *name; /* to be granted too; or NULL */
+};
+
+/* Grant the attributes of id.  Call before reading them. */
 struct grant grants_give(struct grants *g, struct replica *replica, uint64_t now, uint64_t id,
-			 const struct grant_name *name);
+			 struct grant_request to);
+/* Call first for each request, which shows that the kernel has processed some earlier replies. */
+void grants_note_request(struct grants *g, uint64_t id, uint32_t caller);
+/* This thread serves a request of `caller` to change a name in dir, under the kernel's lock. */
+void grants_begin_change(struct grants *g, uint64_t dir, uint32_t caller);
+/* End all that it has begun.  Call before the reply.  A failed call may still take effect. */
+void grants_end_changes(struct grants *g, bool succeeds);
+bool grants_has_deferred(const struct grants *g);
+/* Make the deferred recalls, with `own` also those of this thread's change.  g may be NULL. */
+void grants_recall_deferred(struct grants *g, bool own);
 /*
  * Whether a thread in the kernel may have taken the object from the cache under another name.  That
  * does not expire, because the thread can stall.  No second name is granted meanwhile.

@@ -288,7 +288,7 @@ enum vs_err km_getattr(struct km_call *c, uint64_t id, struct vfs_attr *out)
 		return VS_ERR_STOPPED;
 	err = admit(c, id);
 	if (!err)
-		err = cache_getattr(k->fs, id, &r.attr);
+		err = cache_getattr(k->fs, id, caller_of(c), &r.attr);
 	if (!err)
 		choose_timeouts(k, &r);
 	err = leave_daemon(c, err, is_cacheable(&r));
@@ -298,10 +298,11 @@ enum vs_err km_getattr(struct km_call *c, uint64_t id, struct vfs_attr *out)
 	return err;
 }
 
-static enum vs_err fill_entry(struct km *k, uint64_t dir, struct bytes name, bool listed,
+static enum vs_err fill_entry(const struct km_call *c, uint64_t dir, struct bytes name, bool listed,
 			      struct reply *r)
 {
-	enum vs_err err = vfs_lookup_cached(k->fs, dir, name, listed, &r->attr);
+	struct km *k = c->k;
+	enum vs_err err = vfs_lookup_cached(k->fs, dir, name, listed, caller_of(c), &r->attr);
 	struct vfs_attr first = r->attr;
 
 	r->name = hash_of(name);
@@ -325,7 +326,7 @@ static enum vs_err send_lookup(const struct km_call *c, uint64_t dir, struct byt
 		return VS_ERR_STOPPED;
 	err = cache_fresh_entry(k->fs, dir, name, NULL);
 	if (!err)
-		err = fill_entry(k, dir, name, false, r);
+		err = fill_entry(c, dir, name, false, r);
 	if (!err)
 		alias_choose(k->fs, &l, &r->attr);
 	if (!err)
@@ -384,7 +385,7 @@ enum vs_err km_lookup(struct km_call *c, uint64_t dir, struct bytes name, struct
 }
 
 struct listing {
-	struct km *k;
+	const struct km_call *call;
 	uint64_t dir, version;
 	bool (*each)(void *arg, const struct vfs_dirent *d);
 	void *arg;
@@ -397,8 +398,8 @@ static bool add_listed(void *arg, const struct vfs_dirent *d)
 	struct listing *l = arg;
 	struct reply r = {.version = l->version};
 
-	if (d->off > 2 && l->count < LISTED_MAX && !fill_entry(l->k, l->dir, d->name, true, &r) &&
-	    r.attr.id == d->id)
+	if (d->off > 2 && l->count < LISTED_MAX &&
+	    !fill_entry(l->call, l->dir, d->name, true, &r) && r.attr.id == d->id)
 		l->reply[l->count++] = r;
 	return l->each(l->arg, d);
 }
@@ -407,7 +408,7 @@ enum vs_err km_list(struct km_call *c, uint64_t dir,
 		    bool (*each)(void *arg, const struct vfs_dirent *d), void *arg)
 {
 	struct km *k = c->k;
-	struct listing l = {.k = k, .dir = dir, .version = k->version, .each = each, .arg = arg};
+	struct listing l = {.call = c, .dir = dir, .version = k->version, .each = each, .arg = arg};
 	enum vs_err err = VS_ERR_STOPPED;
 	struct replica_ids end;
 
@@ -424,6 +425,15 @@ enum vs_err km_list(struct km_call *c, uint64_t dir,
 		set_entry(k, dir, &l.reply[n]);
 	rwlock_unlock(&k->names);
 	return err;
+}
+
+/* Unlike a notification, this voids no reply. */
+static void dir_changed(struct km *k, uint64_t dir)
+{
+	struct km_inode *i = find_inode(k, dir);
+
+	if (i)
+		i->until_ns = 0;
 }
 
 /* dir 0: the dentry is dropped. */
@@ -445,8 +455,8 @@ static void apply_removal(struct km *k, const struct km_removal *r)
 		return;
 	move_dentry(k, from, r->to_dir, r->to_name);
 	move_dentry(k, to, r->flags & VFS_RENAME_EXCHANGE ? r->dir : 0, r->name);
-	km_changed(k, r->dir);
-	km_changed(k, r->to_dir);
+	dir_changed(k, r->dir);
+	dir_changed(k, r->to_dir);
 }
 
 /* A lookup of a rename, which holds the directory's lock.  *out has id 0 after an error. */
@@ -489,12 +499,16 @@ enum vs_err km_remove(struct km_call *c, struct vfs_call *who, const struct km_r
 	if (r->looks_up && finds_same_inode(c, r)) {
 		err = VS_OK;
 	} else if (enter_daemon(k)) {
+		cache_begin_change(k->fs, r->dir, 0, caller_of(c));
+		if (r->kind == KM_RENAME && r->to_dir != r->dir)
+			cache_begin_change(k->fs, r->to_dir, 0, caller_of(c));
 		if (r->kind == KM_RENAME)
 			err = vfs_rename(k->fs, who, r->dir, r->name, r->to_dir, r->to_name,
 					 r->flags);
 		else
 			err = (r->kind == KM_RMDIR ? vfs_rmdir : vfs_unlink)(k->fs, who, r->dir,
 									     r->name);
+		cache_end_changes(k->fs, !err);
 		cache_answered(k->fs, !err, caller_of(c));
 		err = leave_daemon(c, err, true);
 	}

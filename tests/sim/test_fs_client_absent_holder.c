@@ -308,7 +308,7 @@ static void a_returned_holder_stores_its_queue_before_it_reads(void **state)
 	come_back();
 	assert_true(exists(holder, "moved"));
 	assert_true(exists(B, "moved"));
-	OK(delegations_start(g->fs[holder], NULL));
+	OK(delegations_start(g->fs[holder], NULL, NULL));
 }
 
 /* --- who is concerned --- */
@@ -333,7 +333,7 @@ static void a_name_is_found_without_its_silent_holder(void **state)
 	OK(cache_fresh(fs, dir, 0, NULL));
 	OK(cache_fresh_entry(fs, dir, bytes_text("old"), NULL));
 	assert_in_range(fs_now_ms(fs) - began_ms, 0, 3000);
-	OK(cache_getattr(fs, dir, &a));
+	OK(cache_getattr(fs, dir, 0, &a));
 	assert_int_equal(a.mode, S_IFDIR | 0700);
 	store_tree();
 	OK(cache_fresh(fs, t.own.id, 0, NULL));
