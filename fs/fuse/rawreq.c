@@ -17,6 +17,9 @@
 #ifndef FUSE_ALLOW_IDMAP
 #define FUSE_ALLOW_IDMAP (1ULL << 40) /* Linux 6.12 */
 #endif
+#ifndef FUSE_HAS_SYNCFS
+#define FUSE_HAS_SYNCFS (1ULL << 44) /* protocol 7.47, and only for a privileged daemon */
+#endif
 
 _Static_assert(RAWREQ_ROOT_NODE == FUSE_ROOT_ID, "linux/fuse.h");
 
@@ -67,6 +70,7 @@ size_t rawreq_init(const void *req, size_t len, bool shared, bool idmap, void *o
 	kernel->direct_mmap = init.flags2;
 	if (idmap)
 		init.flags2 |= in.flags2 & (uint32_t)(FUSE_ALLOW_IDMAP >> 32);
+	init.flags2 |= in.flags2 & (uint32_t)(FUSE_HAS_SYNCFS >> 32);
 	init.max_background = RAWREQ_BACKGROUND;
 	init.congestion_threshold = CONGESTION;
 	init.max_write = RAWREQ_MAX_WRITE;
@@ -222,6 +226,8 @@ uint32_t rawreq_base_opcode(uint32_t opcode)
 	switch (opcode) {
 	case FUSE_TMPFILE:
 		return FUSE_CREATE;
+	case FUSE_SYNCFS: /* any program's sync sends it, so it must commit no open file (P2) */
+		return FUSE_FSYNCDIR;
 	case RAWREQ_STATX:
 		return FUSE_GETATTR;
 	case COPY_64:
@@ -250,6 +256,10 @@ void rawreq_take(void *req, size_t *len, uint64_t root, struct rawreq *out)
 	memcpy(&head, req, sizeof head);
 	out->tmpfile = head.opcode == FUSE_TMPFILE;
 	out->statx = head.opcode == RAWREQ_STATX;
+	if (head.opcode == FUSE_SYNCFS) {
+		memset((uint8_t *)req + sizeof head, 0, sizeof(struct fuse_fsync_in));
+		*len = head.len = sizeof head + sizeof(struct fuse_fsync_in);
+	}
 	head.opcode = rawreq_base_opcode(head.opcode);
 	out->inode = rawreq_object_of(root, head.nodeid);
 	out->view = rawreq_view_of(head.nodeid);

@@ -99,8 +99,8 @@ uint32_t rawreq_base_opcode(uint32_t opcode);
 /*
  * Note the flags of a request in memory and bring it into the form that
  * libfuse expects (SETXATTR gets its short header back).  Requests it does not
- * know become the ones they are variants of.  *len may shrink.  The node id in the header
- * becomes an object id.
+ * know become the ones they are variants of.  *len may shrink, or grow by 8 for a SYNCFS.
+ * The node id in the header becomes an object id.
  */
 void rawreq_take(void *req, size_t *len, uint64_t root, struct rawreq *out);
 
