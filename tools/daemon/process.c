@@ -2,6 +2,7 @@
 
 #include "engine/base/assert.h"
 #include "engine/base/lack.h"
+#include "fs/fuse/held_lock.h"
 #include "tools/common/advice.h"
 #include "tools/common/file_limit.h"
 #include "tools/common/logfile.h"
@@ -11,6 +12,7 @@
 #include "tools/control/serve_remount.h"
 #include "tools/daemon/background.h"
 #include "tools/daemon/systemd.h"
+#include "tools/daemon/umount_helper.h"
 #include "tools/supervise/supervised.h"
 
 #include <inttypes.h>
@@ -27,6 +29,8 @@
 #define LOG_FILE "veristore.log"
 #define OPTIONS_MAX (CONFIG_FUSE_MAX + 2 * CONFIG_PATH_MAX + 64)
 #define WAITING_THREADS 64u
+#define LOCK_POLL_NS 50000000L
+#define LOCK_GRACE_NS UINT64_C(5000000000) /* Docker kills a container after twice that */
 #define TAKE_OVER_POLL_US 10000u
 #define CLIENT_READ_AHEAD_KIB 4096u /* several requests in flight hide the round trip */
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
@@ -277,6 +281,31 @@ static void record_lacks(const struct process *p)
 	lack_end_period();
 }
 
+/* A short job gets time to finish under its lock (lock_user.h). */
+static void await_lock_users(const struct process *p)
+{
+	const struct timespec period = {.tv_nsec = LOCK_POLL_NS};
+	const uint64_t end_ns = opstats_now_ns() + LOCK_GRACE_NS;
+	const sigset_t set = ending_signals();
+	struct lock_user user;
+
+	if (!p->mount || p->ending || !held_lock_find(p->fs, mount_minor(p->mount), 0, &user))
+		return;
+	logfile(LOG_ID_STOPPING,
+		"%s: the stop waits for process %d, which has locked inode %" PRIu64, p->place.path,
+		user.pid, user.id);
+	do
+		(void)sigtimedwait(&set, NULL, &period);
+	while (!p->ending && opstats_now_ns() < end_ns &&
+	       held_lock_find(p->fs, mount_minor(p->mount), 0, &user));
+}
+
+static void log_killed(long pid)
+{
+	logfile(LOG_ID_STOP_FAILED, "killed process %ld, which would have gone on without its lock",
+		pid);
+}
+
 static void *wait_for_signal(void *arg)
 {
 	const struct timespec period = {.tv_sec = 1};
@@ -291,13 +320,16 @@ static void *wait_for_signal(void *arg)
 		supervised_note_signal();
 	while (supervised_is_taking_over() && !atomic_load(&p->ending))
 		usleep(TAKE_OVER_POLL_US);
+	await_lock_users(p);
 	atomic_store(&p->signalled, true);
 	p->stopping(p->arg);
 	if (!atomic_load(&p->ending)) {
 		logfile(LOG_ID_STOPPING, "%s: committing and unmounting", strsignal(sig));
 		supervised_end();
-		if (p->mount)
+		if (p->mount) {
 			mount_stop(p->mount);
+			held_lock_kill_users(p->fs, mount_minor(p->mount), log_killed);
+		}
 	}
 	return NULL;
 }
@@ -388,6 +420,11 @@ static void ready(void *arg)
 			p->place.source, p->place.path);
 	if (p->mount)
 		serve_remount_initial(&p->config, p->fs, p->place.path);
+	if (p->mount && p->config.durability == FS_DURABILITY_FSYNC && !supervised_resumes() &&
+	    !umount_helper_register(&p->place))
+		logfile(LOG_ID_MOUNT_FLAGS,
+			"%s: mount --fake has failed, so umount will not sync first",
+			p->place.path);
 	if (supervised_memory())
 		report_to_supervisor(p, supervised_memory());
 	background_ready(logfile_fd());

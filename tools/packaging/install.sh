@@ -46,12 +46,13 @@ done
 for file in "$here"/helm/monitoring/*; do
 	put 644 "$file" "$datadir/veristore/${file##*/}"
 done
-for file in README.md CHANGELOG.md docs/*.* docs/*/*.*; do
+for file in README.md CHANGELOG.md CONTRIBUTING.md docs/*.* docs/*/*.*; do
 	put 644 "$file" "$datadir/doc/veristore/$file"
 done
 for type in veristore fuse.veristore; do
 	put_template 755 $here/mount.veristore "$helperdir/mount.$type"
 done
+put 755 $here/umount.veristore "$helperdir/umount.veristore"
 put_template 644 $here/veristore@.service "$unitdir/veristore@.service"
 put 755 $here/veristore-generator.sh "${unitdir%/}-generators/veristore-generator"
 put 755 $here/mount-point.sh "$libexecdir/veristore/mount-point"
