@@ -300,7 +300,7 @@ tidy: $(call objs,$(filter-out tests/% %.h,$(ALL_SRC))) ## rules for includes, c
 # One stamp a file, so that lint runs in parallel and repeats only what changed.
 LINT_EXEMPT := $(shell grep ^t tests/lint-exempt.txt)
 SCRIPTS := .ci/run $(wildcard tests/*.sh tests/*/*.sh tests/*/*.py tests/mount/*/*.sh tests/mount/*/*.py tools/*.sh tools/*/*.sh debian/p*) \
-	$(wildcard tools/packaging/image/*.sh tools/packaging/helm/scripts/*.sh) tools/packaging/mount.veristore
+	$(wildcard tools/packaging/image/*.sh tools/packaging/helm/scripts/*.sh) tools/packaging/mount.veristore tools/packaging/umount.veristore
 FILES ?= $(ALL_SRC) $(filter-out $(LINT_EXEMPT),$(SCRIPTS))
 # Without that commit, as in a shallow clone, the pattern % keeps every file.
 ifdef SINCE

@@ -73,10 +73,15 @@ await_rollout() # KIND/NAME...
 	done
 }
 
+has_one_mounter()
+{
+	[[ $(pod_of mounter) != *' '* ]]
+}
+
 await_release()
 {
-	await_rollout statefulset/veristore deployment/veristore-controller daemonset/veristore-node
-	eventually k wait pod -l app.kubernetes.io/component=mounter --for condition=Ready --timeout 10s
+	await_rollout statefulset/veristore deployment/veristore-controller daemonset/veristore-{node,mounter}
+	eventually has_one_mounter
 	eventually admin veristore-0 health
 }
 

@@ -60,8 +60,8 @@ images_of() # COMPONENT
 
 survives_upgrade()
 {
-	local mounter image watcher
-	mounter=$(container_of "$(pod_of mounter)") image=$(images_of member)
+	local image watcher
+	image=$(images_of member)
 	ctr -n k8s.io images tag "$image" localhost/veristore:next
 	kubectl -n "$NS" get statefulset veristore --watch -o jsonpath='{.status.readyReplicas}{"\n"}' >"$T/ready" &
 	watcher=$!
@@ -72,7 +72,7 @@ survives_upgrade()
 	writers_go_on
 	same "$(sort -u "$T/ready" | xargs)" '2 3'
 	same "$(images_of member) $(images_of node) $(images_of controller)" "$(printf 'localhost/veristore:next %.0s' 1 2 3 | xargs)"
-	same "$(container_of "$(pod_of mounter)")" "$mounter"
+	same "$(images_of mounter)" localhost/veristore:next
 	secret veristore-ca ca.crt | cmp - "$T/ca.crt"
 }
 

@@ -72,9 +72,9 @@ void presence_end(struct presence *p)
 	p->session = 0;
 }
 
-void presence_supervise(uint64_t session)
+int presence_supervise(uint64_t session)
 {
-	(void)bind_name("supervisor", session);
+	return bind_name("supervisor", session);
 }
 
 static bool is_free(const char *kind, uint64_t session)

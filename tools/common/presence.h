@@ -21,8 +21,8 @@ struct presence {
 /* Choose a session id if that is 0, and mark it as running until presence_end. */
 void presence_begin(struct presence *p, struct env *env, uint64_t session);
 void presence_end(struct presence *p);
-/* Mark it as running until this process ends, so also between two of its workers. */
-void presence_supervise(uint64_t session);
+/* Mark it as running while the result is open, so also between two workers.  -1: it failed. */
+int presence_supervise(uint64_t session);
 /* For client_end_predecessors.  False if in doubt. */
 bool presence_is_dead(void *presence, uint64_t session);
 

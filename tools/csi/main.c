@@ -60,6 +60,7 @@ static const char help[] =
 	"                          [--registration-socket PATH] [--name NAME]\n"
 	"       veristore-csi mounter --state DIR [--identity FILE] [--server URL] [--options "
 	"LIST]\n"
+	"                             [--socket PATH]\n"
 	"       veristore-csi probe --socket PATH\n"
 	"       veristore-csi claims --identity FILE [--server URL] [--name NAME] [--class NAME]\n"
 	"\n"
@@ -71,7 +72,8 @@ static const char help[] =
 	"  probe       exit with 0 if one of those answers on the socket\n"
 	"  claims      print a PersistentVolume for each claim, after a restore\n"
 	"\n"
-	"  --socket PATH               the Unix socket of the CSI services\n"
+	"  --socket PATH               the Unix socket of the CSI services; a mounter answers\n"
+	"                              probes there once it has all mounts of the node\n"
 	"  --state DIR                 the directory that node and mounter share\n"
 	"  --node-id ID                the name of this node\n"
 	"  --registration-socket PATH  register with kubelet through this socket\n"
@@ -137,18 +139,35 @@ static enum grpc_code run_node(char *why)
 	return code ? code : serve(setting[SOCKET], node_plugin_methods, &node, why);
 }
 
+/* The shared socket may be another mounter's, so a probe needs one of its own. */
 static enum grpc_code run_mounter(char *why)
 {
 	static struct mounter mounter;
+	static const struct grpc_service services[] = {{identity_methods, &identity},
+						       {mounter_methods, &mounter},
+						       {0}};
+	const char *socket = mounter.state.mounter_socket;
+	struct grpc_server *server = NULL, *own = NULL;
 	enum grpc_code code = state_open(setting[STATE], &mounter.state, why);
 
 	if (!code)
 		code = mounter_init(&mounter, setting[SERVER], setting[IDENTITY], setting[OPTIONS],
 				    why);
-	if (!code)
-		code = serve(mounter.state.mounter_socket, mounter_methods, &mounter, why);
-	if (!code)
-		mounter_stop_all(&mounter);
+	if (code)
+		return code;
+	do {
+		if (!mounter_take_charge(&mounter) || grpc_server_is_linked(server))
+			continue;
+		code = grpc_server_start(socket, services, &server, why);
+		if (!code && setting[SOCKET] && !own)
+			code = grpc_server_start(setting[SOCKET], services, &own, why);
+		if (!code)
+			words_line(stderr, "veristore-csi: version " VS_VERSION " listens on %s",
+				   socket);
+	} while (!code && sigtimedwait(&ending_signals, NULL, &(struct timespec){.tv_sec = 1}) < 0);
+	grpc_server_unlink(own);
+	grpc_server_unlink(server);
+	mounter_stop_all(&mounter);
 	return code;
 }
 
@@ -177,7 +196,8 @@ static const struct role {
 } roles[] = {
 	{"controller", BIT(SOCKET) | BIT(IDENTITY), BIT(SERVER) | BIT(NAME), run_controller},
 	{"node", BIT(SOCKET) | BIT(STATE) | BIT(NODE_ID), BIT(REGISTRATION) | BIT(NAME), run_node},
-	{"mounter", BIT(STATE), BIT(IDENTITY) | BIT(SERVER) | BIT(OPTIONS), run_mounter},
+	{"mounter", BIT(STATE), BIT(SOCKET) | BIT(IDENTITY) | BIT(SERVER) | BIT(OPTIONS),
+	 run_mounter},
 	{"probe", BIT(SOCKET), 0, run_probe},
 	{"claims", BIT(IDENTITY), BIT(SERVER) | BIT(NAME) | BIT(CLASS), run_claims},
 	{0},

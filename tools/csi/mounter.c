@@ -4,6 +4,7 @@
 #include "tools/config/config.h"
 #include "tools/csi/name_lock.h"
 #include "tools/csi/names.h"
+#include "tools/supervise/succession.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -18,7 +19,9 @@
 #include <unistd.h>
 
 #define STOP_POLL_US 10000u
-#define STOP_POLLS 9000u /* more than a client waits for a majority and for a worker */
+#define STOP_POLLS 9000u      /* more than a client waits for a majority and for a worker */
+#define SUCCESSOR_POLLS 3000u /* more than it takes for one client */
+#define PAUSE_MAX_S 256u      /* the programs of a mount wait during each attempt */
 #define NOTIFY_MAX 64u
 
 /* The standard error of a client. */
@@ -88,17 +91,18 @@ static int open_notify_socket(char variable[NOTIFY_MAX])
 }
 
 /* The first variable of a name counts.  NULL: out of memory. */
-static char **environment_with(char *variable)
+static char **environment_with(char *variable, char *last)
 {
 	size_t count = 0;
 	char **list;
 
 	while (environ[count])
 		count++;
-	list = calloc(count + 2, sizeof *list);
+	list = calloc(count + 3, sizeof *list);
 	if (list) {
 		list[0] = variable;
 		memcpy(list + 1, environ, count * sizeof *list);
+		list[count + 1] = last;
 	}
 	return list;
 }
@@ -118,11 +122,11 @@ static _Noreturn void become_client(const struct mounter *m, const char *volume,
 }
 
 /* Returns its standard error.  -1: errno. */
-static int spawn(struct mounter *m, const Csi__StartRequest *r, char *notify)
+static int spawn(struct mounter *m, const Csi__StartRequest *r, char *notify, bool takes_over)
 {
 	char source[CONFIG_PATH_MAX], options[CONFIG_GIVEN_MAX + sizeof m->options];
 	char *argv[] = {m->program, source, r->path, "-f", "-o", options, NULL};
-	char **environment = environment_with(notify);
+	char **environment = environment_with(notify, takes_over ? SUCCESSION_VARIABLE "=1" : NULL);
 	int fds[2] = {-1, -1};
 	pid_t pid = -1;
 
@@ -175,26 +179,30 @@ static enum grpc_code explain_failure(const struct output *o, char *why)
 static void signal_client(void *arg, const char *volume)
 {
 	const struct mounter *m = arg;
-	pid_t pid;
+	const pid_t pid = state_own_client(&m->state, volume);
 
-	if (state_client_runs(&m->state, volume, &pid) && pid > 0)
+	if (pid > 0)
 		(void)kill(pid, SIGTERM);
 }
 
 static enum grpc_code stop_client(struct mounter *m, const char *volume, char *why)
 {
 	signal_client(m, volume);
-	for (uint32_t polls = 0; state_client_runs(&m->state, volume, NULL); polls++) {
+	for (uint32_t polls = 0; state_own_client(&m->state, volume); polls++) {
 		if (polls == STOP_POLLS)
 			return grpc_fail(why, GRPC_DEADLINE_EXCEEDED,
 					 "the client of %s has not stopped yet", volume);
 		usleep(STOP_POLL_US);
 	}
+	if (state_client_runs(&m->state, volume))
+		return grpc_fail(why, GRPC_UNAVAILABLE, "another mounter has the client of %s",
+				 volume);
 	state_forget_client(&m->state, volume);
 	return GRPC_OK;
 }
 
-static enum grpc_code start_client(struct mounter *m, const Csi__StartRequest *r, char *why)
+static enum grpc_code start_client(struct mounter *m, const Csi__StartRequest *r, bool takes_over,
+				   char *why)
 {
 	char variable[NOTIFY_MAX], unused[GRPC_WHY_MAX];
 	struct output *o = calloc(1, sizeof *o);
@@ -206,7 +214,7 @@ static enum grpc_code start_client(struct mounter *m, const Csi__StartRequest *r
 		return grpc_no_memory(why);
 	snprintf(o->volume, sizeof o->volume, "%s", r->volume_id);
 	notify = open_notify_socket(variable);
-	o->fd = notify < 0 ? -1 : spawn(m, r, variable);
+	o->fd = notify < 0 ? -1 : spawn(m, r, variable, takes_over);
 	if (o->fd < 0)
 		code = grpc_fail(why, GRPC_INTERNAL, "cannot start a client: %m");
 	else if (!await_readiness(notify, o))
@@ -241,8 +249,8 @@ static enum grpc_code start(struct grpc_call *call, const void *request)
 		return code;
 	if (atomic_load(&m->is_stopping))
 		code = grpc_fail(call->why, GRPC_UNAVAILABLE, "it is stopping");
-	else if (!state_client_runs(&m->state, r->volume_id, NULL))
-		code = start_client(m, r, call->why);
+	else if (!state_client_runs(&m->state, r->volume_id))
+		code = start_client(m, r, false, call->why);
 	name_lock_release(&lock);
 	return code;
 }
@@ -266,6 +274,75 @@ const struct grpc_method mounter_methods[] = {
 	{0},
 };
 
+/* --- taking over --- */
+
+struct round {
+	struct mounter *m;
+	bool is_complete, has_failed;
+};
+
+static bool has_foreign_client(const struct mounter *m, const char *volume)
+{
+	return !state_own_client(&m->state, volume) && state_client_runs(&m->state, volume);
+}
+
+static bool is_signalled(void)
+{
+	sigset_t pending;
+
+	return !sigpending(&pending) &&
+	       (sigismember(&pending, SIGTERM) || sigismember(&pending, SIGINT));
+}
+
+static enum grpc_code succeed_client(struct mounter *m, const char *volume, char *why)
+{
+	Csi__StartRequest *record;
+	enum grpc_code code = state_read_volume(&m->state, volume, &record, why);
+
+	if (!code)
+		code = record ? start_client(m, record, true, why)
+			      : grpc_fail(why, GRPC_NOT_FOUND, "it is not staged");
+	csi__start_request__free_unpacked(record, NULL);
+	return code;
+}
+
+static void take_over(void *arg, const char *volume)
+{
+	struct round *r = arg;
+	struct mounter *m = r->m;
+	char why[GRPC_WHY_MAX];
+	struct name_lock lock;
+
+	if (!has_foreign_client(m, volume))
+		return;
+	if (m->pause_left_s || is_signalled() || state_has_other_mounter(&m->state, true) ||
+	    name_lock_take(&lock, volume, 0, why)) {
+		r->is_complete = false;
+		return;
+	}
+	if (has_foreign_client(m, volume) && succeed_client(m, volume, why)) {
+		words_line(stderr, "TakeOver(%s): %s; a mounter of 0.5.0 needs a drain of the node",
+			   volume, why);
+		r->is_complete = false;
+		r->has_failed = true;
+	}
+	name_lock_release(&lock);
+}
+
+bool mounter_take_charge(struct mounter *m)
+{
+	struct round r = {.m = m, .is_complete = true};
+
+	m->pause_left_s -= m->pause_left_s > 0;
+	state_each(m->state.clients, take_over, &r);
+	if (r.is_complete)
+		m->pause_s = m->pause_left_s = 0;
+	if (r.has_failed)
+		m->pause_s = m->pause_left_s =
+			m->pause_s < PAUSE_MAX_S ? 2 * m->pause_s + 1 : m->pause_s;
+	return r.is_complete && !state_has_other_mounter(&m->state, true);
+}
+
 /* --- the start and the end --- */
 
 static enum grpc_code find_program(char program[PATH_MAX], char *why)
@@ -283,6 +360,7 @@ enum grpc_code mounter_init(struct mounter *m, const char *server, const char *i
 {
 	static struct config config; /* too large for the stack */
 	const char *const argv[] = {"veristore", server, "/", "-o", m->options};
+	enum grpc_code code;
 
 	m->server = server;
 	snprintf(m->options, sizeof m->options, "old-versions=hidden,%s%ssupervise%s%s%s", options,
@@ -296,20 +374,35 @@ enum grpc_code mounter_init(struct mounter *m, const char *server, const char *i
 				 "HOST:PORT, without a path");
 	/* The kernel then collects the clients, and the orphans of a container too. */
 	signal(SIGCHLD, SIG_IGN);
-	return find_program(m->program, why);
+	code = find_program(m->program, why);
+	return code ? code : state_enter_mounter(&m->state, why);
+}
+
+/* has_failed: the other mounter has left one client here, so it is not waited for again. */
+static void await_successor(void *arg, const char *volume)
+{
+	struct round *r = arg;
+	const struct state *s = &r->m->state;
+
+	for (uint32_t polls = 0; !r->has_failed && state_own_client(s, volume); polls++) {
+		r->has_failed = polls == SUCCESSOR_POLLS || !state_has_other_mounter(s, false);
+		usleep(STOP_POLL_US);
+	}
 }
 
 static void await_client(void *arg, const char *volume)
 {
 	char why[GRPC_WHY_MAX];
 
-	if (stop_client(arg, volume, why))
+	if (stop_client(arg, volume, why) == GRPC_DEADLINE_EXCEEDED)
 		words_line(stderr, "veristore-csi: %s", why);
 }
 
 void mounter_stop_all(struct mounter *m)
 {
 	atomic_store(&m->is_stopping, true);
+	state_leave_mounter(&m->state);
+	state_each(m->state.clients, await_successor, &(struct round){.m = m});
 	state_each(m->state.clients, signal_client, m);
 	state_each(m->state.clients, await_client, m);
 }

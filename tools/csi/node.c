@@ -165,7 +165,7 @@ static enum grpc_code find_mount(struct grpc_call *call, const char *id, const c
 		  !mounts_find(v.table, MOUNT_GUARD, id, path)))
 		code = grpc_fail(call->why, GRPC_NOT_FOUND, "volume '%s' is not on %s", id, given);
 	top = code ? NULL : mounts_top(v.table, path);
-	*is_mounted = top && top->kind == MOUNT_CLIENT && state_client_runs(v.state, id, NULL);
+	*is_mounted = top && top->kind == MOUNT_CLIENT && state_client_runs(v.state, id);
 	staged_close(&v);
 	return code;
 }

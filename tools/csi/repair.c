@@ -23,8 +23,7 @@ static void clear_if_dead(void *arg, const char *volume)
 	struct staged v;
 
 	if (mounts_find(r->table, MOUNT_CLIENT, volume, NULL) &&
-	    !state_client_runs(r->state, volume, NULL) &&
-	    !staged_open(&v, r->state, volume, 0, why))
+	    !state_client_runs(r->state, volume) && !staged_open(&v, r->state, volume, 0, why))
 		staged_close(&v);
 }
 
@@ -38,7 +37,7 @@ static bool is_broken(const struct state *state, const struct mount_entry *table
 
 	if (!guard || state_read_volume(state, volume, &record, why) || !record)
 		return false;
-	if (state_client_runs(state, volume, NULL))
+	if (state_client_runs(state, volume))
 		client = mounts_find(table, MOUNT_CLIENT, volume, record->path);
 	csi__start_request__free_unpacked(record, NULL);
 	for (; guard; guard = mounts_find(guard->next, MOUNT_GUARD, volume, NULL)) {

@@ -11,7 +11,7 @@
 
 static bool client_runs(const struct staged *v)
 {
-	return state_client_runs(v->state, v->name, NULL);
+	return state_client_runs(v->state, v->name);
 }
 
 static const struct mount_entry *next_guard(const struct staged *v, const struct mount_entry *after)

@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #define RECORD_MAX (NAMES_MAX + PATH_MAX + CAPABILITY_OPTIONS_MAX + 64)
@@ -28,7 +29,8 @@ enum grpc_code state_open(const char *directory, struct state *out, char *why)
 
 	snprintf(out->mounter_socket, sizeof out->mounter_socket, "%s/mounter.sock", directory);
 	if (top < 0 || (out->volumes = open_directory(top, "volumes")) < 0 ||
-	    (out->clients = open_directory(top, "clients")) < 0)
+	    (out->clients = open_directory(top, "clients")) < 0 ||
+	    (out->mounters = openat(top, "mounters", O_RDWR | O_CREAT | O_CLOEXEC, 0600)) < 0)
 		code = grpc_fail(why, GRPC_INTERNAL, "state directory %s: %m", directory);
 	if (top >= 0)
 		close(top);
@@ -97,9 +99,41 @@ void state_forget_volume(const struct state *s, const char *volume)
 	(void)unlinkat(s->volumes, volume, 0);
 }
 
+static struct flock own_byte(const struct state *s, short type)
+{
+	return (struct flock){.l_type = type, .l_start = s->mounter, .l_len = 1};
+}
+
+enum grpc_code state_enter_mounter(struct state *s, char *why)
+{
+	struct timespec now;
+	struct flock lock;
+
+	clock_gettime(CLOCK_BOOTTIME, &now);
+	s->mounter = now.tv_sec * 1000000000 + now.tv_nsec;
+	lock = own_byte(s, F_WRLCK);
+	if (fcntl(s->mounters, F_OFD_SETLK, &lock))
+		return grpc_fail(why, GRPC_INTERNAL, "cannot lock the state directory: %m");
+	return GRPC_OK;
+}
+
+void state_leave_mounter(const struct state *s)
+{
+	struct flock lock = own_byte(s, F_UNLCK);
+
+	(void)fcntl(s->mounters, F_OFD_SETLK, &lock);
+}
+
+bool state_has_other_mounter(const struct state *s, bool only_younger)
+{
+	struct flock lock = {.l_type = F_WRLCK, .l_start = only_younger ? s->mounter : 0};
+
+	return !fcntl(s->mounters, F_OFD_GETLK, &lock) && lock.l_type != F_UNLCK;
+}
+
 bool state_become_client(const struct state *s, const char *volume)
 {
-	struct flock lock = {.l_type = F_WRLCK};
+	struct flock lock = own_byte(s, F_WRLCK);
 	const int fd = openat(s->clients, volume, O_RDWR | O_CREAT, 0600);
 
 	/* If exec closed a descriptor of that file from another thread, it would end the lock. */
@@ -108,18 +142,28 @@ bool state_become_client(const struct state *s, const char *volume)
 	       !close_range((unsigned)fd + 1, ~0u, 0) && !fcntl(fd, F_SETLK, &lock);
 }
 
-bool state_client_runs(const struct state *s, const char *volume, pid_t *pid)
+/* *lock becomes one that is in its way.  True also if in doubt. */
+static bool meets_client(const struct state *s, const char *volume, struct flock *lock)
 {
-	struct flock lock = {.l_type = F_WRLCK};
 	const int fd = openat(s->clients, volume, O_RDWR | O_CLOEXEC);
-	const bool runs =
-		fd < 0 ? errno != ENOENT : fcntl(fd, F_GETLK, &lock) || lock.l_type != F_UNLCK;
+	const bool meets =
+		fd < 0 ? errno != ENOENT : fcntl(fd, F_GETLK, lock) || lock->l_type != F_UNLCK;
 
 	if (fd >= 0)
 		close(fd);
-	if (pid)
-		*pid = lock.l_pid;
-	return runs;
+	return meets;
+}
+
+bool state_client_runs(const struct state *s, const char *volume)
+{
+	return meets_client(s, volume, &(struct flock){.l_type = F_WRLCK});
+}
+
+pid_t state_own_client(const struct state *s, const char *volume)
+{
+	struct flock lock = own_byte(s, F_WRLCK);
+
+	return meets_client(s, volume, &lock) && lock.l_len == 1 ? lock.l_pid : 0;
 }
 
 void state_forget_client(const struct state *s, const char *volume)

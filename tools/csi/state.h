@@ -1,13 +1,17 @@
 /*
  * state: the directory that the node plugin and the mounter share, and that outlasts both.
  *
- *   mounter.sock     the mounter's socket
+ *   mounter.sock     the socket of the mounter in charge
+ *   mounters         an empty file, of which each running mounter locks one byte
  *   volumes/VOLUME   the StartRequest of a staged volume, as a gRPC frame; the node plugin's
  *   clients/VOLUME   an empty file; the mounter's
  *
  * The supervisor of a volume's client holds a POSIX lock on the last one.  Such a lock outlasts
  * exec but is not inherited.  So it ends with the supervisor even if the worker hangs in the
  * kernel, and it can be seen from another container.
+ *
+ * A mounter's id is the time of its start, and the offset of the byte that it and its clients lock.
+ * A client of 0.5.0 locks the whole file.
  *
  * Thread rule: thread-safe, for different volumes.  Names are those that names.h has accepted.
  */
@@ -23,6 +27,8 @@
 struct state {
 	int volumes, clients; /* the directories */
 	char mounter_socket[PATH_MAX];
+	int mounters;  /* the file */
+	off_t mounter; /* the id of this process, after state_enter_mounter */
 };
 
 /* Create what is missing.  It stays open as long as the process. */
@@ -38,10 +44,17 @@ enum grpc_code state_write_volume(const struct state *s, const Csi__StartRequest
 				  char *why);
 void state_forget_volume(const struct state *s, const char *volume);
 
+enum grpc_code state_enter_mounter(struct state *s, char *why);
+void state_leave_mounter(const struct state *s);
+/* Whether another mounter has entered and not left; with only_younger, after this one. */
+bool state_has_other_mounter(const struct state *s, bool only_younger);
+
 /* Take the lock, between fork and exec.  False: it failed. */
 bool state_become_client(const struct state *s, const char *volume);
-/* True also if in doubt.  *pid, unless NULL, is the supervisor, or 0 if it cannot be seen. */
-bool state_client_runs(const struct state *s, const char *volume, pid_t *pid);
+/* Of any mounter.  True also if in doubt. */
+bool state_client_runs(const struct state *s, const char *volume);
+/* The supervisor of this mounter's client; or 0. */
+pid_t state_own_client(const struct state *s, const char *volume);
 void state_forget_client(const struct state *s, const char *volume);
 
 #endif

@@ -14,6 +14,7 @@
 #include "tools/daemon/remount.h"
 #include "tools/daemon/shortage.h"
 #include "tools/daemon/systemd.h"
+#include "tools/supervise/succession.h"
 #include "tools/supervise/supervised.h"
 #include "tools/supervise/supervisor.h"
 
@@ -68,10 +69,17 @@ static bool become_daemon(struct config *c, char **argv)
 	/* a node may have to wait for the others before its mount answers */
 	background_start(c->foreground, c->cluster.node ? NULL : c->mountpoint);
 	if (c->supervise && !c->no_mount) {
+		const struct supervisor_config sc = {argv,
+						     c->given,
+						     supervisor_ready,
+						     supervisor_ending,
+						     background_failed,
+						     mountpoint_detach};
+
 		config_identity_remember(c);
-		supervisor_run(&(struct supervisor_config){argv, supervisor_ready,
-							   supervisor_ending, background_failed,
-							   mountpoint_detach});
+		if (getenv(SUCCESSION_VARIABLE))
+			supervisor_take_over(&sc, c->mountpoint, remount_request_restart);
+		supervisor_run(&sc);
 	}
 	return true;
 }

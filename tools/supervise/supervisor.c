@@ -5,6 +5,7 @@
 #include "tools/common/logfile.h"
 #include "tools/common/mountinfo.h"
 #include "tools/common/presence.h"
+#include "tools/supervise/succession.h"
 #include "tools/supervise/supervised.h"
 
 #include <errno.h>
@@ -38,7 +39,11 @@ struct supervisor {
 	uint32_t minor; /* of the mount's device */
 	int device;     /* -1 before the first worker serves, and once the mount ends */
 	int program;    /* of the last worker that served */
+	bool is_ready;  /* a worker has served */
 	struct watchdog *watchdog;
+	int presence, listener;     /* these four may be -1 */
+	int successor, predecessor; /* the latter until a worker serves */
+	uint64_t inherited_ns;      /* when it sent the mount */
 	sigset_t old_mask;
 	int stop_signal;     /* 0: none has come */
 	uint64_t waiting_ns; /* since when the stop waits for a worker; or 0 */
@@ -59,6 +64,13 @@ static void say(const struct supervisor *s, enum logfile_id id, const char *text
 		return;
 	logfile(id, "%s: %s", s->shared->mountpoint, text);
 	logfile_close();
+}
+
+static void close_if_open(int *fd)
+{
+	if (*fd >= 0)
+		close(*fd);
+	*fd = -1;
 }
 
 /* --- starting a worker --- */
@@ -92,6 +104,9 @@ static _Noreturn void execute(const struct supervisor *s, bool installed, const 
 	const int program = fcntl(s->program, F_DUPFD_CLOEXEC, SUPERVISION_FDS);
 	char text[MOUNTINFO_PATH_MAX + 128];
 
+	/* The predecessor must not go on before this worker has ended too. */
+	if (s->predecessor >= 0 && fcntl(s->predecessor, F_DUPFD, SUPERVISION_FDS) < 0)
+		_exit(EXIT_CANNOT_START);
 	for (int n = 0; n < count; n++)
 		fds[n] = fcntl(fds[n], F_DUPFD_CLOEXEC, SUPERVISION_FDS);
 	for (int n = 0; n < count; n++)
@@ -115,17 +130,30 @@ static _Noreturn void execute(const struct supervisor *s, bool installed, const 
 static void note_serving(struct supervisor *s, int device, int program)
 {
 	s->serving_ns = opstats_now_ns();
-	if (s->program >= 0)
-		close(s->program);
+	close_if_open(&s->program);
 	s->program = program;
 	if (s->device >= 0) {
 		close(device);
-		return;
+	} else {
+		s->device = device;
+		s->presence = presence_supervise(s->shared->session);
+		s->listener = succession_listen(s->shared->mountpoint, s->minor);
 	}
-	s->device = device;
+	if (s->is_ready)
+		return;
+	s->is_ready = true;
 	s->watchdog = watchdog_start(s->minor);
-	presence_supervise(s->shared->session);
+	if (s->predecessor >= 0)
+		succession_confirm(s->predecessor);
+	close_if_open(&s->predecessor);
 	s->config->ready();
+}
+
+/* The latest one counts. */
+static void accept_successor(struct supervisor *s)
+{
+	for (int fd; (fd = succession_accept(s->listener)) >= 0; s->successor = fd)
+		close_if_open(&s->successor);
 }
 
 /* False: the worker has closed its descriptors, so none of its threads can answer any more. */
@@ -153,8 +181,8 @@ static bool receive(struct supervisor *s)
 	} else if (message.event == SUPERVISION_SIGNALLED) {
 		s->stop_signal = SIGTERM;
 	} else if (message.event == SUPERVISION_ENDING && s->device >= 0) {
-		close(s->device);
-		s->device = -1;
+		close_if_open(&s->device);
+		close_if_open(&s->listener);
 		s->config->ending();
 	}
 	return true;
@@ -200,16 +228,32 @@ static bool pass_stop(struct supervisor *s)
 	return is_overdue(s) && !kill(s->pid, SIGKILL);
 }
 
+/* Whether the predecessor had better go on with the mount. */
+static bool gives_back(const struct supervisor *s)
+{
+	return s->predecessor >= 0 &&
+	       (s->stop_signal ||
+		opstats_now_ns() - s->inherited_ns > SUCCESSION_S * UINT64_C(1000000000));
+}
+
 static int await_worker(struct supervisor *s)
 {
 	for (bool runs = s->pid > 0, told = false; runs;) {
-		struct pollfd p[] = {{s->socket, POLLIN, 0}, {s->signals, POLLIN, 0}};
+		struct pollfd p[] = {{s->socket, POLLIN, 0},
+				     {s->signals, POLLIN, 0},
+				     {s->listener, POLLIN, 0}};
 		struct signalfd_siginfo info;
 
 		reap_earlier(s);
-		if (s->stop_signal && !told)
+		if (gives_back(s))
+			kill(s->pid, SIGKILL);
+		else if (s->stop_signal && !told)
 			told = pass_stop(s);
-		(void)poll(p, 2, s->stop_signal && !told ? STOPPING_POLL_MS : -1);
+		(void)poll(p, 3,
+			   (s->stop_signal && !told) || s->predecessor >= 0 ? STOPPING_POLL_MS
+									    : -1);
+		if (p[2].revents)
+			accept_successor(s);
 		if (p[1].revents && read(s->signals, &info, sizeof info) > 0 &&
 		    info.ssi_signo != SIGCHLD) {
 			s->stop_signal = (int)info.ssi_signo;
@@ -251,8 +295,10 @@ static void note_end(struct supervisor *s, int status)
 
 	snprintf(how, sizeof how, "the worker %s %d",
 		 exited ? "exited with status" : "was killed by signal", code);
-	if (!exited || s->pid < 0)
+	if (!exited || s->pid < 0 || s->predecessor >= 0)
 		s->config->failed(how);
+	if (s->predecessor >= 0)
+		_exit(EXIT_CANNOT_START);
 	/* A worker that has served exits only for a cause that it has logged, such as its disk. */
 	if (s->device < 0 || (exited && s->serving_ns))
 		finish(s, exited ? code : EXIT_GAVE_UP);
@@ -294,10 +340,71 @@ static bool write_list(struct supervisor *s)
 	return s->has_written;
 }
 
-static bool prepare(struct supervisor *s)
+/* After the list is written.  Returns if there is no successor, or it has failed. */
+static void pass_on(struct supervisor *s)
+{
+	const struct succession_fds fds = {s->device, s->memory, s->list, s->listener, s->presence};
+	struct supervision_options *o = &s->shared->options;
+
+	accept_successor(s);
+	if (s->successor < 0 || s->stop_signal || o->proposed)
+		return;
+	if (!o->working) {
+		snprintf(o->text[0], sizeof o->text[0], "%s", s->config->options);
+		o->working = 1;
+	}
+	if (!succession_pass(s->successor, &fds))
+		return;
+	say(s, LOG_ID_STOPPED, "another supervisor has taken over");
+	watchdog_stop(s->watchdog);
+	_exit(EXIT_SUCCESS);
+}
+
+/* The first worker has been started. */
+static _Noreturn void supervise(struct supervisor *s, uint32_t restarts)
+{
+	for (;;) {
+		const int status = await_worker(s);
+		const bool was_killed = WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL;
+		bool planned = s->shared->restarts != restarts && s->device >= 0;
+
+		restarts = s->shared->restarts;
+		if (planned) {
+			s->failures = 0;
+			planned = write_list(s);
+		} else {
+			note_end(s, status);
+		}
+		if (planned)
+			pass_on(s);
+		close_if_open(&s->successor);
+		if (fork_worker(s))
+			execute(s, planned,
+				was_killed ? SUPERVISION_HAS_LIST SUPERVISION_KILLED
+					   : SUPERVISION_HAS_LIST);
+	}
+}
+
+static _Noreturn void cannot_start(const struct supervisor *s, const char *why)
+{
+	char text[200];
+
+	snprintf(text, sizeof text, "cannot start the supervisor: %s", why);
+	s->config->failed(text);
+	_exit(EXIT_CANNOT_START);
+}
+
+static void prepare(struct supervisor *s, const struct supervisor_config *config)
 {
 	sigset_t set;
 
+	*s = (struct supervisor){.config = config,
+				 .device = -1,
+				 .program = -1,
+				 .presence = -1,
+				 .listener = -1,
+				 .successor = -1,
+				 .predecessor = -1};
 	sigemptyset(&set);
 	sigaddset(&set, SIGTERM);
 	sigaddset(&set, SIGINT);
@@ -310,51 +417,61 @@ static bool prepare(struct supervisor *s)
 	if (!getcwd(s->directory, sizeof s->directory))
 		*s->directory = 0;
 	s->signals = signalfd(-1, &set, SFD_CLOEXEC);
-	s->memory = memfd_create("veristore-supervision", MFD_CLOEXEC);
-	s->list = memfd_create("veristore-mount-state", MFD_CLOEXEC);
-	if (s->signals < 0 || s->memory < 0 || s->list < 0 ||
-	    ftruncate(s->memory, sizeof *s->shared) ||
+	if (s->signals < 0 ||
 	    mountinfo_absolute((const char *)getauxval(AT_EXECFN), s->installed) ||
 	    setenv(SUPERVISION_PROGRAM, s->installed, 1))
-		return false;
-	s->shared = supervised_map(s->memory);
-	return s->shared;
+		cannot_start(s, strerror(errno));
 }
 
 void supervisor_run(const struct supervisor_config *config)
 {
-	struct supervisor s = {.config = config, .device = -1, .program = -1};
-	char text[128];
+	struct supervisor s;
 
-	if (!prepare(&s)) {
-		snprintf(text, sizeof text, "cannot start the supervisor: %s", strerror(errno));
-		config->failed(text);
-		_exit(EXIT_CANNOT_START);
-	}
+	prepare(&s, config);
+	s.memory = memfd_create("veristore-supervision", MFD_CLOEXEC);
+	s.list = memfd_create("veristore-mount-state", MFD_CLOEXEC);
+	if (s.memory < 0 || s.list < 0 || ftruncate(s.memory, sizeof *s.shared) ||
+	    !(s.shared = supervised_map(s.memory)))
+		cannot_start(&s, strerror(errno));
 	s.shared->version = SUPERVISION_VERSION;
-	if (fork_worker(&s)) {
-		sigprocmask(SIG_SETMASK, &s.old_mask, NULL);
-		close(s.signals);
-		close(s.memory);
-		close(s.list);
-		supervised_begin(s.shared, s.socket);
-		return;
-	}
-	for (uint32_t restarts = 0;;) {
-		const int status = await_worker(&s);
-		const bool was_killed = WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL;
-		bool planned = s.shared->restarts != restarts && s.device >= 0;
+	if (!fork_worker(&s))
+		supervise(&s, 0);
+	sigprocmask(SIG_SETMASK, &s.old_mask, NULL);
+	close(s.signals);
+	close(s.memory);
+	close(s.list);
+	supervised_begin(s.shared, s.socket);
+}
 
-		restarts = s.shared->restarts;
-		if (planned) {
-			s.failures = 0;
-			planned = write_list(&s);
-		} else {
-			note_end(&s, status);
-		}
-		if (fork_worker(&s))
-			execute(&s, planned,
-				was_killed ? SUPERVISION_HAS_LIST SUPERVISION_KILLED
-					   : SUPERVISION_HAS_LIST);
-	}
+void supervisor_take_over(const struct supervisor_config *config, const char *mountpoint,
+			  bool (*restart)(const struct mountinfo *m))
+{
+	struct succession_fds fds;
+	struct supervisor s;
+	struct mountinfo m;
+	uint32_t restarts;
+
+	prepare(&s, config);
+	if (!mountinfo_veristore(mountpoint, &m))
+		cannot_start(&s, "there is no mount to take over");
+	s.predecessor = succession_connect(m.point, m.minor);
+	if (s.predecessor < 0)
+		cannot_start(&s, "the mount has no supervisor that passes it on");
+	if (!restart(&m))
+		_exit(EXIT_CANNOT_START);
+	if (!succession_receive(s.predecessor, &fds))
+		cannot_start(&s, "the present one has kept the mount");
+	s.device = fds.device;
+	s.memory = fds.memory;
+	s.list = fds.list;
+	s.listener = fds.listener;
+	s.presence = fds.presence;
+	s.inherited_ns = opstats_now_ns();
+	s.shared = supervised_map(s.memory);
+	if (!s.shared)
+		cannot_start(&s, strerror(errno));
+	restarts = s.shared->restarts;
+	if (fork_worker(&s))
+		execute(&s, true, SUPERVISION_HAS_LIST);
+	supervise(&s, restarts);
 }

@@ -5,6 +5,7 @@ import errno
 import fcntl
 import json
 import os
+import shutil
 import signal
 import socket
 import subprocess
@@ -348,6 +349,56 @@ def lost_mounter():
     release('m', target)
     assert not node.mounts()
     node.mounter.start()
+
+
+def release_with(name, daemon):
+    """The mounter runs the daemon that lies beside it."""
+    os.mkdir(f'{T}/{name}')
+    os.symlink(daemon, f'{T}/{name}/veristore')
+    return shutil.copy(shutil.which('veristore-csi'), f'{T}/{name}')
+
+
+def upgrade():
+    controller.create('u')
+    target = use('u', 'u', **ONCE)
+    device = os.stat(target).st_dev
+    writer = Writer(f'{target}/lines')
+
+    def is_undisturbed():
+        writer.goes_on()
+        assert os.stat(target).st_dev == device
+        with open(f'{target}/lines') as f, fails(errno.EAGAIN):
+            fcntl.flock(f, fcntl.LOCK_EX | fcntl.LOCK_NB)
+
+    # This daemon gets the mount, but cannot execute a worker, in which that descriptor is another file.
+    write(f'{T}/failing', f'#!/bin/sh\nexec 4<{shutil.which("veristore")}\nexec /proc/self/fd/4 "$@"\n')
+    os.chmod(f'{T}/failing', 0o755)
+    broken = node.add_mounter('broken', program=release_with('broken', f'{T}/failing'), waits=False)
+    wait_for('it gives up', lambda: 'TakeOver(u)' in read(broken.log))
+    assert 'the worker exited' in read(broken.log) and not broken.answers()
+    assert broken.stop(signal.SIGTERM) == 0
+    is_undisturbed()
+
+    later = release_with('later', shutil.which('veristore-next'))
+    withdrawn = node.add_mounter('withdrawn', program=later)
+    wait_for('the old client ends', lambda: not children(node.mounter.pid))
+    is_undisturbed()
+    assert withdrawn.stop(signal.SIGTERM) == 0
+    is_undisturbed()
+    wait_for('the old mounter is in charge again', node.mounter.answers)
+
+    old, node.mounter = node.mounter, node.add_mounter('next', program=later)
+    assert old.stop(signal.SIGTERM) == 0
+    is_undisturbed()
+    assert os.path.samefile(f'/proc/{node.worker("u")}/exe', shutil.which('veristore-next'))
+    replace_worker(node, 'u')
+    is_undisturbed()
+    writer.stop = True
+    writer.join()
+    os.close(writer.fd)
+    assert read(f'{target}/lines').split() == list(map(str, range(writer.count)))
+    release('u', target)
+    assert not node.mounts() and not children(node.mounter.pid)
 
 
 def hung_container():

@@ -71,17 +71,17 @@ def capability(mode='MULTI_NODE_MULTI_WRITER', flags=()):
 class Container:
     """The first process of its own PID and mount namespaces."""
 
-    def __init__(self, log, socket, *arguments):
-        self.log, self.socket, self.arguments = f'{T}/{log}.err', socket, arguments
+    def __init__(self, log, socket, *arguments, program='veristore-csi', waits=True):
+        self.log, self.socket, self.arguments = f'{T}/{log}.err', socket, (program, *arguments)
         running.append(self)
-        self.start()
+        self.start(waits)
 
-    def start(self):
+    def start(self, waits=True):
         with open(self.log, 'a') as log:
             self.parent = subprocess.Popen(
                 ['unshare', '--pid', '--kill-child', '--mount-proc', '--propagation', 'unchanged',
-                 'veristore-csi', *self.arguments], stderr=log)
-        wait_for(f'{self.socket} answers', self.answers)
+                 *self.arguments], stderr=log)
+        wait_for(f'{self.socket} answers', self.answers if waits else lambda: children(self.parent.pid))
         self.pid, = children(self.parent.pid)
 
     def answers(self):
@@ -118,6 +118,12 @@ class Node:
                                  '--identity', f'{T}/client-node.identity')
         self.plugin = Container(f'{name}-plugin', socket, 'node', '--socket', socket, '--state', self.state,
                                 '--node-id', name, '--registration-socket', self.registration)
+
+    def add_mounter(self, name, **how):
+        """As in a rolling update, beside the present one."""
+        socket = f'{self.root}/{name}.sock'
+        return Container(name, socket, 'mounter', '--state', self.state, '--identity', f'{T}/client-node.identity',
+                         '--socket', socket, **how)
 
     def staging(self, volume):
         return f'{self.root}/staged {volume}'

@@ -100,6 +100,8 @@ enum grpc_code grpc_server_start(const char *path, const struct grpc_service *se
 				 struct grpc_server **out, char *why);
 /* Remove the socket, unless a successor has replaced it.  s may be NULL. */
 void grpc_server_unlink(const struct grpc_server *s);
+/* Whether its path still leads to it.  s may be NULL. */
+bool grpc_server_is_linked(const struct grpc_server *s);
 
 /* --- grpc_client.c --- */
 

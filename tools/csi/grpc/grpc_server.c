@@ -112,10 +112,15 @@ enum grpc_code grpc_server_start(const char *path, const struct grpc_service *se
 	return GRPC_INTERNAL;
 }
 
-void grpc_server_unlink(const struct grpc_server *s)
+bool grpc_server_is_linked(const struct grpc_server *s)
 {
 	struct stat st;
 
-	if (s && !lstat(s->path, &st) && st.st_ino == s->inode)
+	return s && !lstat(s->path, &st) && st.st_ino == s->inode;
+}
+
+void grpc_server_unlink(const struct grpc_server *s)
+{
+	if (grpc_server_is_linked(s))
 		(void)unlink(s->path);
 }

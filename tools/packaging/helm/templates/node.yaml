@@ -51,8 +51,9 @@ metadata:
   namespace: {{ .Release.Namespace | quote }}
   labels: {{ $labels }}
 spec:
-  # The mounts of a node end with this pod, so neither an upgrade nor a probe restarts it.
-  updateStrategy: {type: OnDelete}
+  # The mounts of a node end with the pod that has them. So a new one starts beside it, and is
+  # ready once it has taken them over. No probe restarts it.
+  updateStrategy: {type: RollingUpdate, rollingUpdate: {maxSurge: 1, maxUnavailable: 0}}
   selector: {matchLabels: {{ $labels }}}
   template:
     metadata:
@@ -73,14 +74,18 @@ spec:
           securityContext: {privileged: true, runAsUser: 0, runAsGroup: 0}
           terminationMessagePolicy: FallbackToLogsOnError
           resources: {{ toJson .Values.node.mounterResources }}
-          command: [veristore-csi, mounter, --state, {{ quote $state }}, --identity, /etc/veristore/identity]
+          command: [veristore-csi, mounter, --state, {{ quote $state }}, --identity, /etc/veristore/identity, --socket, /run/veristore/probe.sock]
+          readinessProbe:
+            {{- include "veristore.probe" "/run/veristore/probe.sock" | nindent 12 }}
           volumeMounts:
             - {name: plugins, mountPath: {{ printf "%s/plugins" $kubelet | quote }}, mountPropagation: Bidirectional}
             - {name: fuse, mountPath: /dev/fuse}
             - {name: identity, mountPath: /etc/veristore}
+            - {name: run, mountPath: /run/veristore}
       volumes:
         - {name: plugins, hostPath: {path: {{ printf "%s/plugins" $kubelet | quote }}, type: Directory}}
         - {name: fuse, hostPath: {path: /dev/fuse, type: CharDevice}}
+        - {name: run, emptyDir: {}}
         - name: identity
           secret:
             secretName: {{ .Values.external.clientSecret | default (printf "%s-client" $name) | quote }}
