@@ -134,8 +134,8 @@ static void write_locked(struct fk_inode *i, struct fk_page *p)
 	p->is_dirty = false;
 	if (p->entry == FK_WRITABLE)
 		p->entry = FK_READABLE;
-	/* iomap_writeback_handle_eof */
-	if (i->k->version >= FK_7 && i->size / FK_PAGE == p->index)
+	/* iomap_writeback_handle_eof.  On a real mount, it spares the bytes of a cached write. */
+	if (i->k->version >= FK_7 && !i->is_size_unstable && i->size / FK_PAGE == p->index)
 		memset(p->bytes + i->size % FK_PAGE, 0, FK_PAGE - i->size % FK_PAGE);
 	r->file = LIST_FIRST(&i->write_files);
 	r->in[1].iov_base = malloc(FK_PAGE);
