@@ -29,6 +29,11 @@ struct written {
 
 void written_data(struct fs *fs, const struct vfs_call *c, const struct vfs_handle *h,
 		  const struct written *w);
+/*
+ * In a cluster: counts the writes whose bytes a READ can get while the kernel's size cuts them off.
+ * It grows only when the write returns (fuse_write_update_attr).  Takes the claim.
+ */
+uint32_t written_growths(struct fs *fs, struct inode *i);
 /* A range that fallocate has zeroed. */
 void written_zeros(struct fs *fs, const struct vfs_handle *h, uint64_t off, uint64_t len);
 /*

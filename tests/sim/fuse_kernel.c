@@ -120,9 +120,16 @@ void fk_send(struct fk_request *r, void (*end)(struct fk_request *r))
 	cond_signal(&k->has_request);
 }
 
+void fk_delay(struct fk *k, uint32_t opcode, uint32_t max_us)
+{
+	vs_assert(opcode <= FUSE_SETLKW);
+	k->delay_us[opcode] = max_us;
+}
+
 int64_t fk_call(struct fk_request *r)
 {
 	struct fk *k = r->inode->k;
+	const uint32_t delay_us = r->head.opcode <= FUSE_SETLKW ? k->delay_us[r->head.opcode] : 0;
 	int64_t result;
 
 	fk_send(r, NULL);
@@ -131,7 +138,10 @@ int64_t fk_call(struct fk_request *r)
 		fk_wait(k);
 	result = r->result;
 	free(r);
-	fk_preempt(k);
+	(void)fk_leave(k, 0);
+	if (delay_us)
+		usleep((useconds_t)rnd_below(&k->rnd, delay_us));
+	fk_enter(k);
 	return result;
 }
 

@@ -35,6 +35,8 @@ struct fk_file;
 struct fk *fk_mount(struct fs *fs, enum fk_version version, uint64_t seed, uint32_t timeout_ms);
 /* All files are closed. */
 void fk_unmount(struct fk *k);
+/* A thread takes up to max_us to notice the reply to a request with that opcode. */
+void fk_delay(struct fk *k, uint32_t opcode, uint32_t max_us);
 __attribute__((format(printf, 2, 3))) void fk_trace(const struct fk *k, const char *format, ...);
 
 /* flags: an access mode, O_APPEND and O_TRUNC.  Each open has a lock owner of its own. */

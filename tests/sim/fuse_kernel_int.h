@@ -89,6 +89,7 @@ struct fk {
 	uint32_t number;
 	enum fk_version version;
 	struct rnd rnd;
+	uint32_t delay_us[FUSE_SETLKW + 1]; /* by opcode */
 	char mountpoint[64];
 	int device;
 	struct mount *mount;

@@ -12,6 +12,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/fuse.h>
 #include <pthread.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -29,6 +30,7 @@ enum habit {
 	STATS,
 	FSTATS,
 	SEEKS,
+	SEEKS_READABLE,
 	READS,
 	LOADS,
 	LOADS_WRITABLE,
@@ -38,7 +40,10 @@ enum habit {
 	CLEANS,
 	HABITS
 };
+#define FILLING_HABITS (1u << READS | 1u << LOADS | 1u << LOADS_WRITABLE)
 #define ANY_HABIT ((1u << HABITS) - 1)
+
+enum setups { ANY_SETUP, CLUSTERS, CLUSTERS_ON_6_1 };
 
 struct world;
 
@@ -160,6 +165,7 @@ static void act(struct program *p)
 		OK(fk_fstat(p->file));
 		break;
 	case SEEKS:
+	case SEEKS_READABLE:
 		OK(fk_seek_end(p->file));
 		break;
 	case READS:
@@ -204,13 +210,14 @@ static void add_bystander(struct world *w, struct fk *k, enum habit habit)
 	assert_true(w->bystander_count <= BYSTANDERS);
 	*p = (struct program){.w = w, .k = k, .habit = habit};
 	fk_trace(k, "a bystander has habit %u", habit);
-	if (habit >= FSTATS && habit <= LOADS_WRITABLE)
-		p->file = open_as(k, "file",
-				  habit == LOADS_WRITABLE ? O_RDWR
-				  : habit == SEEKS        ? O_WRONLY
-							  : O_RDONLY);
-	if ((habit == LOADS || habit == LOADS_WRITABLE) && fk_mmap(p->file))
-		wrong(__LINE__, "mmap fails");
+	if (habit == FSTATS || habit == READS || habit == LOADS)
+		p->file = open_as(k, "file", O_RDONLY);
+	else if (habit == SEEKS)
+		p->file = open_as(k, "file", O_WRONLY);
+	else if (habit == SEEKS_READABLE || habit == LOADS_WRITABLE)
+		p->file = open_as(k, "file", O_RDWR);
+	if (habit == LOADS || habit == LOADS_WRITABLE)
+		OK(fk_mmap(p->file));
 	assert_false(pthread_create(&p->thread, NULL, stand_by, p));
 }
 
@@ -341,18 +348,18 @@ static void *limit_time(void *arg)
 	return NULL;
 }
 
-static void begin(struct world *w, uint64_t seed, bool may_be_alone)
+static void begin(struct world *w, uint64_t seed, enum setups setups)
 {
 	static const uint64_t sizes[] = {400, FK_PAGE + 400, BYTES};
 	uint32_t ids[2] = {1, 1};
 
 	*w = (struct world){.seed = seed_now = seed, .rnd = rnd_of(seed)};
 	coop_begin(seed, 10);
-	w->version = (enum fk_version)draw(w, FK_VERSIONS);
+	w->version = setups == CLUSTERS_ON_6_1 ? FK_6_1 : (enum fk_version)draw(w, FK_VERSIONS);
 	w->size_max = sizes[draw(w, 3)];
 	w->size = w->committed = 100 + draw(w, 100);
 	memset(w->bytes, next_byte(w), w->size);
-	if (may_be_alone && !draw(w, 5))
+	if (setups == ANY_SETUP && !draw(w, 5))
 		start_alone(w);
 	else
 		start_cluster(w, ids);
@@ -392,14 +399,14 @@ static void end(struct world *w)
 	env_mem_free(w->disk);
 }
 
-static void run_seeds(void (*play)(struct world *w), bool may_be_alone, uint64_t count)
+static void run_seeds(void (*play)(struct world *w), enum setups setups, uint64_t count)
 {
 	const char *first = getenv("VS_SEED_FIRST"), *seeds = getenv("VS_SEEDS");
 	uint64_t seed = first ? strtoull(first, NULL, 10) : 1;
 	static struct world w;
 
 	for (count = seeds ? strtoull(seeds, NULL, 10) : count; count--; seed++) {
-		begin(&w, seed, may_be_alone);
+		begin(&w, seed, setups);
 		play(&w);
 		end(&w);
 	}
@@ -529,7 +536,7 @@ static void play_own_bytes(struct world *w)
 static void test_no_store_is_lost(void **state)
 {
 	(void)state;
-	run_seeds(play_own_bytes, true, 20);
+	run_seeds(play_own_bytes, ANY_SETUP, 20);
 }
 
 /* --- in turns, with any change --- */
@@ -610,12 +617,12 @@ static void take_turn(struct world *w, struct side *sides, struct side *s)
 
 	fk_trace(s->k, "> turn of kind %llu, %llu to %llu, size %llu", (unsigned long long)kind,
 		 (unsigned long long)off, (unsigned long long)end, (unsigned long long)w->size);
-	if (kind == WRITE) {
+	if (kind == WRITE || (kind == REPLACE && !w->shrinks)) {
 		write_at(w, open_writer(s, access), off, end - off);
 	} else if (kind == APPEND && end > w->size) {
 		write_at(w, open_writer(s, access | O_APPEND), w->size, end - w->size);
 	} else if (kind == APPEND || kind == TRUNCATE) {
-		truncate_to(w, open_writer(s, access), end);
+		truncate_to(w, open_writer(s, access), w->shrinks || end > w->size ? end : w->size);
 	} else if (kind == REPLACE) {
 		f = open_writer(s, access | O_TRUNC);
 		note_size(w, 0);
@@ -645,22 +652,18 @@ static void play_turns(struct world *w)
 {
 	struct side sides[2] = {{.k = w->k[0]}, {.k = w->k[1]}};
 
-	w->shrinks = true;
+	w->shrinks = draw(w, 2);
 	for (struct side *s = sides; s < sides + 2; s++) {
 		s->reader = draw(w, 2) ? open_as(s->k, "file", O_RDONLY) : NULL;
 		s->mapped = draw(w, 2) ? open_as(s->k, "file", O_RDWR) : NULL;
 		if (s->mapped)
 			OK(fk_mmap(s->mapped));
 	}
-	add_bystanders(w, ANY_HABIT);
-	for (uint32_t n = 0; n < 30; n++, think(w, 20000)) {
-		const uint64_t size = w->size;
-
+	/* docs/limits.md: nobody may use a mapping's pages while another mount truncates the file.
+	 */
+	add_bystanders(w, w->shrinks && w->mesh ? ANY_HABIT & ~FILLING_HABITS : ANY_HABIT);
+	for (uint32_t n = 0; n < 30; n++, think(w, 20000))
 		take_turn(w, sides, &sides[draw(w, 2)]);
-		/* docs/limits.md: a file must not shrink and grow again within one page fault. */
-		if (w->size < size)
-			await_bystanders(w);
-	}
 	commit(sides);
 	for (struct side *s = sides; s < sides + 2; s++) {
 		if (s->reader)
@@ -675,50 +678,112 @@ static void play_turns(struct world *w)
 static void test_each_turn_sees_the_last(void **state)
 {
 	(void)state;
-	run_seeds(play_turns, true, 20);
+	run_seeds(play_turns, ANY_SETUP, 20);
 }
 
 /* --- single races, which the plays above meet too rarely --- */
 
+/* A store on the first mount, which waits because the second keeps the file as shared memory. */
+struct waiting_fault {
+	struct world *w;
+	struct fk_file *file, *other;
+	pthread_t thread;
+};
+enum { FAULT_AT = 39 };
+
 static void *store_once(void *arg)
 {
-	struct program *p = arg;
+	struct waiting_fault *f = arg;
 
-	IS(store_at(p->w, p->file, p->number), true);
+	IS(store_at(f->w, f->file, FAULT_AT), true);
 	return NULL;
 }
 
-/* The other mount keeps the file as shared memory, and gives it one size and then a lower one. */
-static void play_waiting_fault(struct world *w)
+static void begin_fault(struct world *w, struct waiting_fault *f)
 {
-	struct program p = {.w = w, .file = open_as(w->k[0], "file", O_RDWR), .number = 39};
-	struct fk_file *other = open_as(w->k[1], "file", O_RDWR);
-
-	w->shrinks = true;
-	OK(fk_mmap(p.file));
-	OK(fk_mmap(other));
-	OK(fk_setlkw(other, F_WRLCK));
-	IS(store_at(w, other, 0), true);
-	OK(fk_fsync(other));
+	f->w = w;
+	f->file = open_as(w->k[0], "file", O_RDWR);
+	f->other = open_as(w->k[1], "file", O_RDWR);
+	OK(fk_mmap(f->file));
+	OK(fk_mmap(f->other));
+	OK(fk_setlkw(f->other, F_WRLCK));
+	IS(store_at(w, f->other, 0), true);
+	OK(fk_fsync(f->other));
 	if (draw(w, 4))
 		lock_and_unlock(w->k[0]); /* no refresh is left from that */
-	assert_false(pthread_create(&p.thread, NULL, store_once, &p));
-	usleep((useconds_t)draw(w, 200000));
-	truncate_to(w, other, 50 + draw(w, 300));
-	usleep((useconds_t)draw(w, 200000));
-	truncate_to(w, other, p.number + 1);
-	OK(fk_setlkw(other, F_UNLCK));
-	assert_false(pthread_join(p.thread, NULL));
-	fk_munmap(p.file);
-	fk_munmap(other);
-	OK(fk_close(p.file));
-	OK(fk_close(other));
+	assert_false(pthread_create(&f->thread, NULL, store_once, f));
+}
+
+static void resize_later(struct waiting_fault *f, uint64_t size)
+{
+	usleep((useconds_t)draw(f->w, 200000));
+	truncate_to(f->w, f->other, size);
+}
+
+static void end_fault(struct waiting_fault *f)
+{
+	assert_false(pthread_join(f->thread, NULL));
+	fk_munmap(f->file);
+	fk_munmap(f->other);
+	OK(fk_close(f->file));
+	OK(fk_close(f->other));
+}
+
+/* The refresh for one size waits for the page, whose READ waits for a lower one. */
+static void play_fault_and_truncation(struct world *w)
+{
+	struct waiting_fault f;
+
+	begin_fault(w, &f);
+	resize_later(&f, 50 + draw(w, 300));
+	resize_later(&f, FAULT_AT + 1);
+	OK(fk_setlkw(f.other, F_UNLCK));
+	end_fault(&f);
 }
 
 static void test_a_waiting_fault_outlasts_a_truncation(void **state)
 {
 	(void)state;
-	run_seeds(play_waiting_fault, false, 20);
+	run_seeds(play_fault_and_truncation, CLUSTERS, 20);
+}
+
+static void *extend_once(void *arg)
+{
+	struct program *p = arg;
+
+	usleep((useconds_t)draw(p->w, 60000));
+	write_at(p->w, p->file, p->w->size + 9, 1);
+	return NULL;
+}
+
+/* A program reads the bytes of a write that has yet to return, and stores to one of them. */
+static void play_store_behind_write(struct world *w)
+{
+	struct program p = {.w = w, .file = open_as(w->k[0], "file", O_WRONLY)};
+	struct fk_file *reader = open_as(w->k[0], "file", O_RDONLY);
+
+	fk_delay(w->k[0], FUSE_GETATTR, 40000);
+	fk_delay(w->k[0], FUSE_WRITE, 400000);
+	for (uint32_t n = 0; n < 10; n++) {
+		uint8_t buf[BYTES];
+		struct fk_file *f;
+
+		assert_false(pthread_create(&p.thread, NULL, extend_once, &p));
+		f = open_as(w->k[0], "file", O_RDWR);
+		OK(fk_mmap(f));
+		IS(store_at(w, f, (uint64_t)OK(fk_pread(f, buf, sizeof buf, 0)) - 2), true);
+		fk_munmap(f);
+		OK(fk_close(f));
+		assert_false(pthread_join(p.thread, NULL));
+	}
+	OK(fk_close(reader));
+	OK(fk_close(p.file));
+}
+
+static void test_a_store_outlasts_the_write_of_its_bytes(void **state)
+{
+	(void)state;
+	run_seeds(play_store_behind_write, CLUSTERS, 20);
 }
 
 /* The seek makes the owner commit a shorter version, while stats bring the size of the old one. */
@@ -745,7 +810,7 @@ static void play_late_stat(struct world *w)
 static void test_a_seek_outlasts_a_late_stat(void **state)
 {
 	(void)state;
-	run_seeds(play_late_stat, false, 20);
+	run_seeds(play_late_stat, CLUSTERS, 20);
 }
 
 /* A mount shortens a file that can be mapped, while its readers get the longer version. */
@@ -773,7 +838,7 @@ static void play_own_truncation(struct world *w)
 static void test_no_read_undoes_a_truncation(void **state)
 {
 	(void)state;
-	run_seeds(play_own_truncation, true, 20);
+	run_seeds(play_own_truncation, ANY_SETUP, 20);
 }
 
 int main(void)
@@ -782,6 +847,7 @@ int main(void)
 		cmocka_unit_test(test_no_store_is_lost),
 		cmocka_unit_test(test_each_turn_sees_the_last),
 		cmocka_unit_test(test_a_waiting_fault_outlasts_a_truncation),
+		cmocka_unit_test(test_a_store_outlasts_the_write_of_its_bytes),
 		cmocka_unit_test(test_a_seek_outlasts_a_late_stat),
 		cmocka_unit_test(test_no_read_undoes_a_truncation),
 	};
