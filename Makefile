@@ -199,6 +199,7 @@ endif
 $(COOP) $(addprefix $(B)/tests/,crash/test_alloc_fail crash/test_fs_alloc sim/test_fs_sim): \
 	LINK_FLAGS += -Wl,-u,__wrap_malloc,--wrap=malloc,--wrap=calloc,--wrap=realloc
 $(B)/tests/unit/test_env_posix: LINK_FLAGS += -Wl,--wrap=pread64,--wrap=pwritev64
+$(B)/tests/unit/test_tier_upload: LINK_FLAGS += -Wl,--wrap=malloc
 $(COOP): LINK_FLAGS += $(COOP_CALLS:%=-Wl,--wrap=%)
 $(B)/tests/sim/test_fs_pages: LINK_FLAGS += $(KERNEL_CALLS:%=-Wl,--wrap=%)
 $(TESTS_FS): $(B)/%: $(OBJ)/%.o $(TEST) $(B)/libtools.a $(B)/libfs.a $(LOW)

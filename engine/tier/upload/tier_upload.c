@@ -27,6 +27,10 @@ struct upload {
 	const struct pack *replaces; /* or NULL, and it covers the chunks in [from, to) */
 	uint32_t replaced;           /* how many */
 	struct chunk_id from, to;
+	/* For the data and then the object.  It serves the next pack too, as new pages are costly.
+	 */
+	uint8_t *memory;
+	uint32_t data_cap;
 	uint8_t *object; /* until it is verified */
 	size_t len;
 	bool full, threaded, built;
@@ -68,25 +72,39 @@ static enum vs_err choose_encoding(struct tier *t, const struct tier_state *st,
 	return tier_write_key(t, st, &how->key_id);
 }
 
-/* Read the chunks, and make the object if any is left. */
-static enum vs_err build(struct upload *u, uint8_t *object, size_t *len)
+static void free_memory(struct upload *u)
 {
-	uint8_t *data = malloc(u->pack.bytes);
-	enum vs_err err = data ? fill(u, data) : VS_ERR_NOMEM;
-
-	if (!err && u->pack.count) {
-		u->pack.id.first = u->pack.entry[0].id;
-		u->pack.id.nonce = tier_random(u->t);
-		err = pack_encode(&u->how, &u->pack, data, object, len);
-	}
-	free(data);
-	return err;
+	free(u->memory);
+	u->memory = u->object = NULL;
+	u->data_cap = 0;
 }
 
-static void drop_object(struct upload *u)
+static enum vs_err reserve_memory(struct upload *u)
 {
-	free(u->object);
-	u->object = NULL;
+	const uint32_t pack_bytes = u->t->config.pack_bytes;
+	const uint32_t cap = u->full && u->pack.bytes < pack_bytes ? pack_bytes : u->pack.bytes;
+
+	if (u->memory && u->pack.bytes <= u->data_cap)
+		return VS_OK;
+	free_memory(u);
+	u->memory = malloc(2 * (size_t)cap + PACK_OVERHEAD_MAX);
+	u->data_cap = cap;
+	return u->memory ? VS_OK : VS_ERR_NOMEM;
+}
+
+/* Read the chunks, and make the object if any is left. */
+static enum vs_err build(struct upload *u)
+{
+	enum vs_err err = reserve_memory(u);
+
+	if (!err)
+		err = fill(u, u->memory);
+	if (err || !u->pack.count)
+		return err;
+	u->pack.id.first = u->pack.entry[0].id;
+	u->pack.id.nonce = tier_random(u->t);
+	u->object = u->memory + u->data_cap;
+	return pack_encode(&u->how, &u->pack, u->memory, u->object, &u->len);
 }
 
 /* The packs that it replaces may be the only copy, so the server's word is not enough. */
@@ -109,8 +127,7 @@ static void *send_pack(void *arg)
 	char name[PACK_NAME_MAX];
 
 	if (!u->built) {
-		u->object = malloc(u->pack.bytes + PACK_OVERHEAD_MAX);
-		u->err = u->object ? build(u, u->object, &u->len) : VS_ERR_NOMEM;
+		u->err = build(u);
 		u->built = !u->err;
 	}
 	if (u->built && u->object && u->pack.count) {
@@ -123,7 +140,7 @@ static void *send_pack(void *arg)
 		tier_cache_note_pack(u->t, true);
 	}
 	if (!u->err || !u->built)
-		drop_object(u);
+		u->object = NULL;
 	return NULL;
 }
 
@@ -205,7 +222,7 @@ static void send_suspects(struct upload *u, const struct pack_entry *entry, uint
 		u->pack.bytes += entry[i].len;
 	}
 	send_pack(u);
-	drop_object(u);
+	free_memory(u);
 }
 
 /* Upload and record a rejected pack in parts.  The first try is whole: the cause may have passed.
@@ -274,8 +291,11 @@ static enum vs_err plan(struct tier *t, const struct tier_state *st, struct chun
 {
 	enum vs_err err;
 
-	drop_object(u);
-	*u = (struct upload){.t = t, .pack.id.epoch = st->epoch, .from = from};
+	*u = (struct upload){.t = t,
+			     .pack.id.epoch = st->epoch,
+			     .from = from,
+			     .memory = u->memory,
+			     .data_cap = u->data_cap};
 	err = tier_walk_chunks(t, from, plan_chunk, u);
 	if (err)
 		return err;
@@ -322,7 +342,7 @@ static bool may_go_on(struct tier *t, uint32_t begun, uint64_t yield_ns)
 void tier_upload_forget(struct tier *t)
 {
 	for (uint32_t i = 0; t->uploads && i < PARALLEL; i++)
-		drop_object(&t->uploads[i]);
+		free_memory(&t->uploads[i]);
 	free(t->uploads);
 	t->uploads = NULL;
 }
@@ -353,7 +373,8 @@ static struct upload *new_ring(void)
 	struct upload *ring = malloc(PARALLEL * sizeof *ring);
 
 	for (uint32_t i = 0; ring && i < PARALLEL; i++) {
-		ring[i].object = NULL;
+		ring[i].memory = NULL;
+		ring[i].data_cap = 0;
 		ring[i].built = false;
 	}
 	return ring;
@@ -572,7 +593,7 @@ enum vs_err tier_repack(struct tier *t, const struct tier_state *st, const struc
 		}
 		u->pack.id.epoch = st->epoch;
 		send_pack(u);
-		drop_object(u);
+		free_memory(u);
 		err = record(u);
 	}
 	free(u);
