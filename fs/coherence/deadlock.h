@@ -16,7 +16,7 @@
 #define VS_FS_DEADLOCK_H
 
 #include "engine/object/object_lock.h"
-#include "fs/coherence/question.h"
+#include "fs/record/question.h"
 
 #define DEADLOCK_PROBE_MS 250u /* between the probes of one request */
 

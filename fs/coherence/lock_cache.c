@@ -1,6 +1,5 @@
 #include "fs/coherence/lock_cache.h"
 
-#include "engine/base/run_clock.h"
 #include "fs/coherence/cache.h"
 #include "fs/coherence/lock_int.h"
 #include "fs/record/hold.h"
@@ -10,7 +9,6 @@
 #define STREAK_MIN 8u   /* stored changes before a cache begins; others get their turn in between */
 #define SHARED_MS 3000u /* no cache for so long after another owner wanted the file */
 #define RANGES_MAX 8u
-#define WAIT_MS 2000u /* for the cache of another node, which may have died */
 
 enum lock_range { LOCK_FREE, LOCK_READ, LOCK_WRITE, LOCK_RANGES };
 
@@ -216,25 +214,20 @@ bool lock_cache_expire(struct fs *fs)
 enum vs_err lock_cache_test(struct fs *fs, uint64_t id, const struct object_lock *want,
 			    struct object_lock *there)
 {
-	struct run_clock waited = {.mono_ms = fs_now_ms(fs)};
-	uint8_t is_queued = false;
 	enum vs_err err;
 
-	while ((err = object_lock_test(fs->keys, id, want, there)) == VS_ERR_BUSY &&
-	       there->pid == LOCK_CACHE_PID) {
-		if (run_clock_read(&waited, fs_now_ms(fs), WAIT_MS / 2) >= WAIT_MS) {
+	for (uint64_t asked = 0;
+	     (err = object_lock_test(fs->keys, id, want, there)) == VS_ERR_BUSY &&
+	     there->pid == LOCK_CACHE_PID;
+	     asked = there->session) {
+		if (there->session == asked) {
 			there->pid = 0;
 			break;
 		}
 		if (there->session == fs->session)
 			end_after(fs, id, UINT64_MAX);
-		else if (!is_queued)
-			(void)question_ask(fs, there->session,
-					   &(struct question){.kind = QUESTION_UNCACHE, .id = id},
-					   &is_queued);
-		else if ((err = replica_barrier(fs->replica)))
-			break;
-		fs_sleep(1);
+		else /* the next test shows the result */
+			(void)!capability_recall(fs, id, RIGHT_LOCKS, RECALL_LOCKS);
 	}
 	return err;
 }

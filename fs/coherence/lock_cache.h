@@ -18,7 +18,6 @@
 #include "fs/coherence/lock.h"
 
 #define LOCK_CACHE_IDLE_MS 500u /* less than a page fault waits for a write lock */
-#define LOCK_CACHE_PID UINT32_MAX
 
 /* The transaction that takes or gives up a lock. */
 enum vs_err VS_MUST_USE lock_store(struct fs *fs, struct inode *i, struct object_lock *want,

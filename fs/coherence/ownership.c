@@ -1,6 +1,5 @@
 #include "fs/coherence/ownership.h"
 #include "fs/coherence/coherence_int.h"
-#include "fs/coherence/handover.h"
 #include "fs/coherence/turn.h"
 #include "fs/coherence/usage.h"
 #include "fs/draft/draft.h"
@@ -54,7 +53,7 @@ enum vs_err ownership_created(struct fs *fs, struct inode *i, struct vfs_call *c
 
 bool ownership_has_rival(struct fs *fs, const struct inode *i)
 {
-	return !draft_replaces(inode_draft(i)) && handover_has_owner(fs, i->id, OBJECT_OWNERS_ALL);
+	return !draft_replaces(inode_draft(i)) && capability_is_held(fs, i->id, RIGHTS_OF_OWNERS);
 }
 
 enum vs_err ownership_yield(struct fs *fs, struct inode *i)
@@ -89,7 +88,20 @@ enum vs_err ownership_catch_up(struct fs *fs, struct inode *i, bool waits)
 
 	if (err || draft_replaces(inode_draft(i)))
 		return err;
-	return (waits ? handover_await : handover_try)(fs, i->id, OBJECT_OWNERS_ALL);
+	return capability_recall(fs, i->id, capability_conflicts(RIGHT_MAP) & RIGHTS_OF_OWNERS,
+				 waits ? RECALL_AWAIT : RECALL_TRY);
+}
+
+enum vs_err ownership_await_answer(struct fs *fs, struct inode *i, uint32_t rights)
+{
+	enum vs_err err;
+
+	if (!capability_is_held(fs, i->id, rights))
+		return VS_OK;
+	inode_unclaim(&fs->table, i);
+	err = capability_recall(fs, i->id, rights, RECALL_ANSWER);
+	inode_claim(&fs->table, i);
+	return err;
 }
 
 /* A file without a name keeps the state that it had while it was pending. */
@@ -104,11 +116,11 @@ enum vs_err ownership_prepare_change(struct fs *fs, struct inode *i, bool append
 	enum vs_err err = appends ? VS_OK : give_up_share(fs, i);
 
 	while (!err && fs_now_ms(fs) < i->turn_until_ms &&
-	       !handover_has_owner(fs, i->id, OBJECT_OWNERS_EXCLUSIVE))
+	       !capability_is_held(fs, i->id, owner_rivals_of(true)))
 		fs_pause_unclaimed(fs, i);
 	i->turn_until_ms = 0;
 	if (!err && !inode_draft(i) && !name_is_pending(i))
-		err = handover_await_answer(fs, i, owner_rivals_of(appends));
+		err = ownership_await_answer(fs, i, owner_rivals_of(appends));
 	if (!err && !appends)
 		err = give_up_share(fs, i); /* again, because the claim was released */
 	/* The record ends with the session.  A draft notices that at its commit (draft_rebase). */
@@ -135,22 +147,25 @@ static enum vs_err VS_MUST_USE txn_pass_over(struct fs *fs, struct txn *t, uint6
 static enum vs_err VS_MUST_USE txn_become(struct fs *fs, struct txn *t, const struct inode *i,
 					  enum owner_state to, struct object *o)
 {
-	const enum object_owners rivals = owner_rivals_of(to == OWNER_APPENDING);
+	const bool replaces = to == OWNER_REPLACING;
+	const uint32_t rivals = replaces ? capability_conflicts(RIGHT_REPLACE) & RIGHTS_OF_OWNERS
+					 : owner_rivals_of(to == OWNER_APPENDING);
 	struct object_raw raw;
 	uint64_t rival = 0;
 	enum vs_err err =
-		(to == OWNER_REPLACING ? handover_try : handover_await)(fs, i->id, rivals);
-	const bool passes_over = err == VS_ERR_BUSY && to == OWNER_REPLACING &&
-				 !handover_any_owner_answers(fs, i->id);
+		capability_recall(fs, i->id, rivals, replaces ? RECALL_TRY : RECALL_AWAIT);
+	const bool passes_over = err == VS_ERR_BUSY && replaces &&
+				 !capability_recall(fs, i->id, rivals, RECALL_SILENT);
 
-	if (err == VS_ERR_BUSY && to == OWNER_REPLACING && !passes_over)
-		err = handover_await(fs, i->id, rivals); /* it is busy, not silent */
+	if (err == VS_ERR_BUSY && replaces && !passes_over)
+		err = capability_recall(fs, i->id, rivals,
+					RECALL_AWAIT); /* it is busy, not silent */
 	if (!err || passes_over)
 		err = usage_txn_unmapped(fs, t, i);
 	if (!err)
 		err = record_get(fs, i->id, &raw, o);
 	if (!err)
-		err = owner_find_rival(fs, i->id, o, rivals, &rival);
+		err = capability_find_owner(fs, i->id, o, rivals, &rival);
 	if (err || (rival && !passes_over))
 		return err ? err : VS_ERR_COND;
 	if (object_is_replaced(o))

@@ -40,5 +40,10 @@ enum vs_err VS_MUST_USE ownership_yield(struct fs *fs, struct inode *i);
 bool ownership_has_rival(struct fs *fs, const struct inode *i);
 /* Have such mounts commit.  waits: for a silent one too.  VS_ERR_BUSY. */
 enum vs_err VS_MUST_USE ownership_catch_up(struct fs *fs, struct inode *i, bool waits);
+/*
+ * Wait until the other owners with these rights answer.  The claim is released meanwhile, so that
+ * lookups and reads go on.  VS_ERR_BUSY as above.
+ */
+enum vs_err VS_MUST_USE ownership_await_answer(struct fs *fs, struct inode *i, uint32_t rights);
 
 #endif

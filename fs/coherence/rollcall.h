@@ -12,7 +12,7 @@
 #ifndef VS_FS_ROLLCALL_H
 #define VS_FS_ROLLCALL_H
 
-#include "fs/coherence/question.h"
+#include "fs/record/question.h"
 
 struct rollcall;
 

@@ -1,10 +1,8 @@
 #include "fs/coherence/usage.h"
 
 #include "fs/coherence/coherence_int.h"
-#include "fs/coherence/handover.h"
 #include "fs/coherence/lock_cache.h"
-
-#define ASK_MS (20 * USAGE_POLL_MS) /* read-ahead that is under way does not yield */
+#include "fs/coherence/notify.h"
 
 static struct object_lock lock_of(enum object_usage usage)
 {
@@ -39,45 +37,19 @@ void usage_end(struct fs *fs, struct inode *i, struct vfs_handle *h)
 		(void)!lock_change(fs, NULL, i, &held, true); /* or lock_sweep does it */
 }
 
-struct writing {
-	uint64_t session;
-	uint32_t usages;
-};
-
-static bool excludes(void *arg, const struct object_lock *l)
+enum vs_err usage_check_write(struct fs *fs, uint64_t id, uint32_t rights)
 {
-	const struct writing *w = arg;
+	const enum vs_err err =
+		capability_recall(fs, id, capability_conflicts(RIGHT_WRITE) & rights, RECALL_USE);
 
-	return l->usage && l->session != w->session && l->owner <= USAGE_EXECUTE &&
-	       (w->usages >> l->owner & 1);
-}
-
-enum vs_err usage_check_write(struct fs *fs, uint64_t id, uint32_t usages)
-{
-	struct writing w = {fs->session, usages};
-	struct object_lock l;
-
-	for (uint32_t ms = 0; coherence_is_shared(fs); ms += USAGE_POLL_MS) {
-		enum vs_err err = object_lock_find(fs->keys, id, excludes, &w, &l);
-
-		if (err)
-			return err == VS_ERR_NOENT ? VS_OK : err;
-		if (ms >= LOCK_LATE_MS)
-			return l.owner == USAGE_EXECUTE ? VS_ERR_TXTBSY : VS_ERR_BUSY;
-		if (ms % ASK_MS == 0)
-			handover_mapping(fs, id);
-		fs_sleep(USAGE_POLL_MS);
-		err = replica_barrier(fs->replica);
-		if (err)
-			return err;
-	}
-	return VS_OK;
+	return err == VS_ERR_BUSY && capability_is_held(fs, id, rights & RIGHT_EXECUTE)
+		       ? VS_ERR_TXTBSY
+		       : err;
 }
 
 enum vs_err usage_txn_unmapped(struct fs *fs, struct txn *t, const struct inode *i)
 {
-	struct writing w = {fs->session, 1u << USAGE_MAP};
-	struct object_lock l;
+	struct capability mapper;
 	enum vs_err err;
 
 	if (!coherence_is_shared(fs) || (i->locked && handles_use(i, USAGE_MAP)))
@@ -85,9 +57,35 @@ enum vs_err usage_txn_unmapped(struct fs *fs, struct txn *t, const struct inode 
 	/* The condition first: a mapping that begins between the two reads then fails it. */
 	err = object_txn_if_usage_unchanged(fs->keys, t, i->id);
 	if (!err)
-		err = object_lock_find(fs->keys, i->id, excludes, &w, &l);
-	if (err)
-		return err == VS_ERR_NOENT ? VS_OK : err;
-	err = usage_check_write(fs, i->id, w.usages);
+		err = capability_find(fs, i->id, RIGHT_MAP, &mapper);
+	if (err || !mapper.session)
+		return err;
+	err = usage_check_write(fs, i->id, RIGHT_MAP);
 	return err ? err : VS_ERR_COND;
+}
+
+enum vs_err usage_before_open(struct fs *fs, uint64_t id, uint32_t open_flags)
+{
+	enum vs_err err = VS_OK;
+
+	if (!replica_clustered(fs->replica) || (open_flags & VFS_OPEN_TRUNC))
+		return VS_OK;
+	if (capability_may_be_held(fs, id, RIGHT_MAP)) {
+		notify_attributes(fs, id); /* so that fstat reaches usage_collect_stores */
+		err = capability_recall(fs, id, RIGHT_MAP, RECALL_STORES);
+	} else if (open_flags & VFS_OPEN_MAP) {
+		/* What a program copies before it truncates a log must include the latest lines. */
+		err = capability_recall(fs, id, RIGHTS_OF_OWNERS, RECALL_SHOW);
+	}
+	return err == VS_ERR_NOENT ? VS_OK : err;
+}
+
+enum vs_err usage_collect_stores(struct fs *fs, uint64_t id)
+{
+	struct inode *i = inode_find(&fs->table, id);
+
+	if (!i)
+		return VS_OK;
+	inode_put(&fs->table, i);
+	return capability_recall(fs, id, RIGHT_MAP, RECALL_STORES);
 }

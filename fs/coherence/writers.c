@@ -2,7 +2,6 @@
 
 #include "engine/base/timeouts.h"
 #include "fs/coherence/coherence_int.h"
-#include "fs/coherence/handover.h"
 #include "fs/coherence/mapping.h"
 
 bool writers_exist(struct fs *fs, uint64_t id)
@@ -12,7 +11,7 @@ bool writers_exist(struct fs *fs, uint64_t id)
 
 	if (i)
 		inode_put(&fs->table, i);
-	return is_own || handover_is_needed(fs, id, OBJECT_OWNERS_ALL);
+	return is_own || capability_is_held(fs, id, RIGHTS_OF_OWNERS | RIGHT_MAP);
 }
 
 enum vs_err writers_flush(struct fs *fs, struct inode *i)
@@ -56,7 +55,10 @@ static enum vs_err VS_MUST_USE collect(struct fs *fs, uint64_t id)
 		return VS_OK;
 	if (flush_own(fs, id) == VS_ERR_TIMEOUT)
 		return VS_ERR_TIMEOUT;
-	return handover_flush(fs, id) == VS_ERR_BUSY ? VS_ERR_BUSY : VS_OK;
+	return capability_recall(fs, id, RIGHT_WRITE | RIGHT_APPEND | RIGHT_MAP, RECALL_FLUSH) ==
+			       VS_ERR_BUSY
+		       ? VS_ERR_BUSY
+		       : VS_OK;
 }
 
 enum vs_err writers_collect(struct fs *fs, uint64_t id)
@@ -67,9 +69,10 @@ enum vs_err writers_collect(struct fs *fs, uint64_t id)
 bool writers_prepare_removal(struct fs *fs, uint64_t id)
 {
 	mapping_drop_file(fs, id, true); /* its stores here become a draft */
-	handover_mapping(fs, id);        /* another mount may only have read it */
-	handover_release_idle(fs, id);
-	return handover_is_needed(fs, id, OBJECT_OWNERS_ALL);
+	/* Another mount may only have read it. */
+	(void)!capability_recall(fs, id, RIGHT_MAP, RECALL_YIELD);
+	(void)!capability_recall(fs, id, RIGHTS_OF_OWNERS, RECALL_IDLE);
+	return capability_is_held(fs, id, RIGHTS_OF_OWNERS | RIGHT_MAP);
 }
 
 void writers_prepare(struct fs *fs, uint64_t id)
@@ -78,5 +81,5 @@ void writers_prepare(struct fs *fs, uint64_t id)
 	 */
 	if (!coherence_is_shared(fs))
 		mapping_drop_file(fs, id, true);
-	handover_release_idle(fs, id);
+	(void)!capability_recall(fs, id, RIGHTS_OF_OWNERS, RECALL_IDLE);
 }

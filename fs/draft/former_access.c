@@ -63,7 +63,7 @@ enum vs_err former_access_txn_change(struct fs *fs, struct txn *t, const struct 
 
 	if (!S_ISREG(was->mode) || !was->size || name_is_pending(i))
 		return VS_OK;
-	err = owner_find_rival(fs, i->id, was, OBJECT_OWNERS_REPLACING, &rival);
+	err = capability_find_owner(fs, i->id, was, RIGHT_REPLACE, &rival);
 	if (err)
 		return err;
 	if (!rival && (!d || !d->changed))

@@ -14,7 +14,7 @@
 enum question_kind {
 	QUESTION_FCNTL = 1, /* this and the next: is the lock about to go? (lock.h) */
 	QUESTION_FLOCK = 2,
-	QUESTION_SAVE = 3,      /* let readers see the draft, and stay the owner (handover.h) */
+	QUESTION_SAVE = 3,      /* let readers see the draft, and stay the owner (capability.h) */
 	QUESTION_COMMIT = 4,    /* begin ownership_yield */
 	QUESTION_BUSY = 5,      /* is one of the kind in `owner` under way, or any for 0? */
 	QUESTION_YIELD = 7,     /* begin mapping_yield */
@@ -27,6 +27,14 @@ enum question_kind {
 	QUESTION_HOLDS,
 	QUESTION_PROBE, /* what does that owner wait for? (deadlock.h) */
 	QUESTION_USES,  /* does that mount use the volume? (rollcall.h) */
+};
+
+/* The answers to the questions that are queued (fs/coherence/handover.h), and to QUESTION_BUSY. */
+enum queue_answer {
+	QUEUE_IDLE, /* or full */
+	QUEUE_BUSY,
+	QUEUE_WITHOUT_LEADER,
+	QUEUE_BUSY_ANEW, /* it has served all earlier requests, so any earlier absence is over */
 };
 
 struct lock_probe {

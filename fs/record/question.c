@@ -1,6 +1,6 @@
-#include "fs/coherence/question.h"
+#include "fs/record/question.h"
 
-#include "fs/coherence/coherence_int.h"
+#include "fs/record/record.h"
 
 #define QUESTION_LEN 17u
 #define PROBE_LEN 50u
