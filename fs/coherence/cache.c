@@ -16,7 +16,12 @@
 static bool recall(void *arg, const struct replica_recall *c, bool own)
 {
 	struct fs *fs = arg;
+	struct inode *i = inode_find(&fs->table, c->id);
 
+	if (i) {
+		suspect_add(fs, i, SUSPECT_UNCOVERED);
+		inode_put(&fs->table, i);
+	}
 	if (own && grants_has_deferred(fs->coherence->grants) && !delegation_is_held(fs, c->id))
 		grants_recall_deferred(fs->coherence->grants, true);
 	return grants_recall(fs->coherence->grants, fs_now_ms(fs), c, own);
@@ -138,14 +143,26 @@ enum vs_err cache_fresh(struct fs *fs, uint64_t id, uint32_t caller, const struc
 	return fresh(fs, id, cancel);
 }
 
-static enum vs_err require_current(void *fs, struct inode *i)
+static bool is_uncovered(struct fs *fs, const struct inode *i)
 {
-	return !i->readable_handles || cache_is_current(fs, i->id) ? VS_OK : VS_ERR_STALE;
+	return !replica_lease_covers(fs->replica, i->id).object;
+}
+
+static bool covers_open_files(struct fs *fs)
+{
+	enum { ASKED_MAX = 8 }; /* the next barrier has the lease cover the files that are met */
+	const struct replica_cover cover = replica_lease_covers(fs->replica, 0);
+	const uint64_t lease[] = {cover.presence, cover.lease};
+	const struct suspect_query q = {SUSPECT_UNCOVERED, checksum_xxh3(lease, sizeof lease),
+					is_uncovered};
+	size_t count;
+
+	return cover.until_ms && !suspect_find(fs, &q, ASKED_MAX, NULL, &count) && !count;
 }
 
 enum vs_err cache_fresh_open_files(struct fs *fs)
 {
-	if (!replica_clustered(fs->replica) || !inode_for_each(&fs->table, require_current, fs))
+	if (!replica_clustered(fs->replica) || (fs->coherence->grants && covers_open_files(fs)))
 		return VS_OK;
 	return replica_lease_barrier(fs->replica, 0, NULL);
 }
