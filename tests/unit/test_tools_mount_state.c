@@ -145,8 +145,9 @@ static void sample(struct memory *m)
 
 static struct memory *memory_new(void)
 {
-	struct memory *m = mmap(NULL, sizeof *m, PROT_READ | PROT_WRITE,
-				MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+	const int flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE;
+	/* cppcheck-suppress invalidFunctionArg */
+	struct memory *m = mmap(NULL, sizeof *m, PROT_READ | PROT_WRITE, flags, -1, 0);
 
 	assert_true(m != MAP_FAILED);
 	return m;

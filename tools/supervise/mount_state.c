@@ -244,8 +244,11 @@ bool mount_state_write(const struct journal *j, const struct ledger *l, FILE *to
 	for (uint32_t n = 0; n < LEDGER_LOOKUPS; n++)
 		if (l->lookup[n].id)
 			write_numbers(to, LAST_LOOKUP, &l->lookup[n]);
-	for (uint64_t n = losses > LEDGER_LOSSES ? losses - LEDGER_LOSSES : 0; n < losses; n++)
-		write_numbers(to, UNREPORTED_LOSS, &(uint64_t){l->losses.file[n % LEDGER_LOSSES]});
+	for (uint64_t n = losses > LEDGER_LOSSES ? losses - LEDGER_LOSSES : 0; n < losses; n++) {
+		const uint64_t loss = l->losses.file[n % LEDGER_LOSSES];
+
+		write_numbers(to, UNREPORTED_LOSS, &loss);
+	}
 	write_numbers(to, QUEUE, &l->queue);
 	for (uint32_t n = 0; n < l->queue.lost_count; n++)
 		write_numbers(to, LOST_IN_QUEUE, &l->queue.lost[n]);
