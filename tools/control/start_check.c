@@ -52,7 +52,7 @@ enum vs_err start_check_fuse(const struct config *c, char *why)
 
 /* --- the log --- */
 
-/* tests/mount/daemon/daemon_start.sh compares this list with docs/formats.md and with the sources. */
+/* The test daemon_start compares this list with docs/formats.md and with the sources. */
 static bool is_store_file(const char *path, const char *data_dir)
 {
 	static const char *const patterns[] = {"/*/*",
