@@ -1,0 +1,32 @@
+/*
+ * held_request: a request that may have to wait for another mount keeps nobody else waiting (P6).
+ *
+ * It keeps no shared thread, because it gets one of its own.  Only while many threads are free, or
+ * if no further one can be had, does it wait where it is.
+ *
+ * It keeps no directory locked.  The kernel has that lock around unlink, rmdir, rename and link.
+ * If the holder of a delegation is silent, these get ESTALE, and the kernel begins the call again
+ * (retry_estale).  Its check of the directory's permissions precedes the lock, so that GETATTR
+ * waits instead.  The kernel repeats a call only once, and names no caller in another PID
+ * namespace. In those cases the request itself waits.
+ *
+ * Thread rule: thread-safe.
+ */
+#ifndef VS_FS_HELD_REQUEST_H
+#define VS_FS_HELD_REQUEST_H
+
+#include "fs/fuse/fuse_ops.h"
+
+struct held_requests;
+
+struct held_requests *held_requests_new(const struct fuse_glue *glue); /* NULL: out of memory */
+/* Waits for their threads.  all may be NULL. */
+void held_requests_free(struct held_requests *all);
+/*
+ * fuse_ops_serve for an admitted request, now or in another thread.  may_wait: enough other threads
+ * are free.  b is borrowed for the call.
+ */
+void held_requests_serve(struct held_requests *all, const struct rawreq *raw,
+			 const struct fuse_buf *b, bool may_wait);
+
+#endif

@@ -1,0 +1,88 @@
+"""The cases of client_silent_holder.sh: client_silent_holder.py CASE HOLDER PID OTHER"""
+import concurrent.futures
+import os
+import signal
+import sys
+import tempfile
+import time
+
+case, holder, pid, other = sys.argv[1:]
+MANY = 24  # more than a mount has threads
+
+
+def create(path):
+    os.close(os.open(path, os.O_WRONLY | os.O_CREAT, 0o644))
+
+
+def burst(directories):
+    for n in range(6):
+        for directory in directories:
+            create(f"{directory}/{n}")
+
+
+def goes_on_beside(top, calls):
+    """Stop the holder, and use `top` while the calls wait.  False: they did not have to."""
+    os.kill(int(pid), signal.SIGSTOP)
+    with concurrent.futures.ThreadPoolExecutor(len(calls)) as pool:
+        try:
+            waiting = [pool.submit(*call) for call in calls]
+            began = time.monotonic()
+            for n in range(10):
+                time.sleep(0.2)  # the calls get ahead
+                os.mkdir(f"{top}/new{n}")
+                os.rename(f"{top}/new{n}", f"{top}/idle/{n}")
+                assert len(os.listdir(f"{top}/idle")) == n + 1
+            assert time.monotonic() - began < 25, "other calls have waited until the holder was absent"
+            have_waited = not any(call.done() for call in waiting)
+        finally:
+            os.kill(int(pid), signal.SIGCONT)
+        for call in waiting:
+            call.result()
+    return have_waited
+
+
+def new_top(*names):
+    """Its path on the holder and on the other mount, which has made it."""
+    top = tempfile.mkdtemp(dir=other)
+    for name in "idle", *names:
+        os.mkdir(f"{top}/{name}")
+    return f"{holder}/{os.path.basename(top)}", top
+
+
+def delegations():
+    mine, top = new_top("watched", "moved", "removed")
+    burst([f"{mine}/removed"])
+    for n in range(6):
+        os.unlink(f"{mine}/removed/{n}")
+    burst([f"{mine}/watched", f"{mine}/moved"])
+    calls = [(os.rename, f"{top}/moved", f"{top}/there"), (os.rmdir, f"{top}/removed")]
+    have_waited = goes_on_beside(top, calls + [(os.listdir, f"{top}/watched")] * MANY)
+    assert sorted(os.listdir(top)) == ["idle", "there", "watched"] and len(os.listdir(f"{top}/there")) == 6
+    return have_waited
+
+
+def owners():
+    mine, top = new_top()
+    for n in range(MANY):
+        with open(f"{top}/{n}", "w") as f:
+            f.write("..")
+    theirs, ours = ([os.open(f"{path}/{n}", os.O_WRONLY) for n in range(MANY)] for path in (mine, top))
+    for fd in theirs:
+        os.pwrite(fd, b"a", 0)
+    have_waited = goes_on_beside(top, [(os.pwrite, fd, b"b", 1) for fd in ours])
+    for fd in theirs + ours:
+        os.close(fd)
+    assert all(open(f"{mine}/{n}").read() == "ab" for n in range(MANY))
+    return have_waited
+
+
+def election():
+    """The holder leads, so all calls are admitted together after an election."""
+    mine, top = new_top("watched")
+    watched = os.open(f"{top}/watched", os.O_PATH)
+    burst([f"{mine}/watched"])
+    return goes_on_beside(top, [(os.listdir, f"/proc/self/fd/{watched}")] * 4)
+
+
+# On a busy machine the holder can give something back before the signal arrives.
+assert any(globals()[case]() for _ in range(10)), "the calls never had to wait"
