@@ -13,7 +13,7 @@
 
 struct suspects {
 	struct mutex mutex;
-	LIST_HEAD(, inode) list[SUSPICIONS] GUARDED_BY(mutex);
+	LIST_HEAD(suspect_list, inode) list[SUSPICIONS] GUARDED_BY(mutex);
 	uint64_t epoch[SUSPICIONS] GUARDED_BY(mutex);
 };
 

@@ -49,7 +49,7 @@ enum vs_err usage_check_write(struct fs *fs, uint64_t id, uint32_t rights)
 
 enum vs_err usage_txn_unmapped(struct fs *fs, struct txn *t, const struct inode *i)
 {
-	struct capability mapper;
+	struct capability mapper = {0};
 	enum vs_err err;
 
 	if (!coherence_is_shared(fs) || (i->locked && handles_use(i, USAGE_MAP)))

@@ -162,7 +162,7 @@ static void *count_for_a_second(void *arg)
 {
 	struct count *c = arg;
 
-	usleep(1000000);
+	pass_ms(1000);
 	c->messages = messages_of(c->g) - c->messages;
 	return NULL;
 }
