@@ -10,7 +10,8 @@
 #define RESEND_MS 20u
 #define ROSTER_POLL_MS 5u
 #define POLL_MS 1u
-#define ATTEMPTS_MAX 60u    /* older holders ignore NODE_KEEP_EPOCH */
+#define ATTEMPTS_MAX 60u /* older holders ignore NODE_KEEP_EPOCH */
+#define ASK_AGAIN_MS 25u
 #define DELEGATION_MS 2000u /* for the holder of a delegation that answers */
 #define RECALL_MS 1500u     /* a holder that answers has so long, and its lease time, to recall */
 
@@ -387,14 +388,25 @@ static enum vs_err propose_undelegated(struct lease *l, struct lease_changes *c,
 	return err;
 }
 
-/* False: its holder is silent. */
-static bool recall_delegation(struct lease *l, struct delegation_conflict conflict)
+struct asked {
+	struct delegation_conflict conflict;
+	uint64_t first_ms, next_ms;
+};
+
+/* Wait a moment, and ask at growing intervals.  False: its holder is silent. */
+static bool recall_delegation(struct lease *l, struct delegation_conflict conflict, struct asked *a)
 {
 	uint8_t question[DELEGATION_QUESTION_LEN] = {DELEGATION_QUESTION};
+	const uint64_t now_ms = lease_now(l);
 
+	if (conflict.id != a->conflict.id || conflict.holder != a->conflict.holder)
+		*a = (struct asked){conflict, now_ms, now_ms};
 	put_le64(question + 1, conflict.id);
-	if (!l->cfg.ask(l->cfg.arg, conflict.holder, bytes_of(question, sizeof question)))
-		return false;
+	if (now_ms >= a->next_ms) {
+		if (!l->cfg.ask(l->cfg.arg, conflict.holder, bytes_of(question, sizeof question)))
+			return false;
+		a->next_ms = now_ms + 3 * (now_ms - a->first_ms) + ASK_AGAIN_MS;
+	}
 	node_sleep(l->cfg.node, POLL_MS);
 	return true;
 }
@@ -404,6 +416,7 @@ enum vs_err lease_propose(struct lease *l, const struct txn *t, const uint8_t *t
 {
 	const uint64_t until_ms = lease_now(l) + DELEGATION_MS;
 	struct delegation_conflict conflict = {0};
+	struct asked asked = {0};
 	struct lease_changes *c;
 	enum vs_err err = lease_changes_new(store_keyspace(l->cfg.store), t, &c);
 
@@ -412,7 +425,8 @@ enum vs_err lease_propose(struct lease *l, const struct txn *t, const uint8_t *t
 	do
 		err = propose_undelegated(l, c, t, table, &conflict, out);
 	while (err == VS_ERR_DELEGATED &&
-	       (!conflict.holder || (lease_now(l) < until_ms && recall_delegation(l, conflict))));
+	       (!conflict.holder ||
+		(lease_now(l) < until_ms && recall_delegation(l, conflict, &asked))));
 	free(c);
 	return err;
 }

@@ -310,6 +310,42 @@ static void a_second_of_waiting_for_a_dead_holder_sends_five_messages(void **sta
 	}
 }
 
+static uint32_t questions;
+
+static uint8_t count_question(void *fs, struct bytes question)
+{
+	questions++;
+	delegation_answer(fs, get_le64((const uint8_t *)question.p + 1));
+	return 0;
+}
+
+/* Its proposer has not read the object, so the member is the one that waits. */
+static void a_proposal_that_meets_a_slow_delegation_sends_five_messages(void **state)
+{
+	struct pair p = {0};
+	struct key k;
+	struct txn t;
+	uint64_t began_ns, waited_ms;
+	enum vs_err err;
+
+	(void)state;
+	begin(&p.g);
+	hold(&p, (struct holding){RIGHT_NAMES, false}, RIGHT_REPLACE);
+	slow_down(&p.g);
+	replica_set_answer(p.g.fs[A]->replica, count_question, p.g.fs[A]);
+	key_u64(&k, KEY_OBJECT, p.file);
+	txn_init(&t);
+	txn_max(&t, &k, OBJECT_OFF_ATIME, 1);
+	began_ns = coop_now_ns();
+	err = replica_propose(p.g.fs[B]->replica, &t, &(struct txn_result){0});
+	waited_ms = (coop_now_ns() - began_ns) / MS;
+	txn_fini(&t);
+	mesh_free(p.g.m);
+	OK(err);
+	assert_in_range(waited_ms, SLOW_MS - 5, SLOW_MS + TICK_MS + PROMPT_MS);
+	assert_in_range(questions, 1, MESSAGES_MAX);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -320,6 +356,7 @@ int main(void)
 		cmocka_unit_test(a_cached_lock),
 		cmocka_unit_test(a_delegation),
 		cmocka_unit_test(a_second_of_waiting_for_a_dead_holder_sends_five_messages),
+		cmocka_unit_test(a_proposal_that_meets_a_slow_delegation_sends_five_messages),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
