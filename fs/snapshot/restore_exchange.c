@@ -49,6 +49,7 @@ struct exchange {
 	struct position next;
 	struct staging_move out, in; /* in levels[next.depth] */
 	uint32_t steps, steps_max, rounds;
+	uint64_t renewed_ms; /* the mark of the staging directory */
 	bool replaces;
 	uint32_t finished_count;
 	struct {
@@ -597,6 +598,19 @@ static enum vs_err VS_MUST_USE exchange_some(struct exchange *x)
 	return err;
 }
 
+/* Between two transactions: show that the restore is alive.  VS_ERR_INTR. */
+static enum vs_err VS_MUST_USE renew(struct exchange *x)
+{
+	struct staging *g = &x->r->staging;
+
+	if (fs_now_ms(x->r->fs) - x->renewed_ms < RENEW_MS)
+		return !g->progress || g->progress->step(g->progress->arg, g->files, 0)
+			       ? VS_OK
+			       : VS_ERR_INTR;
+	x->renewed_ms = fs_now_ms(x->r->fs);
+	return staging_finish(g);
+}
+
 enum vs_err restore_exchange(struct restore *r)
 {
 	struct exchange *x = calloc(1, sizeof *x);
@@ -609,6 +623,7 @@ enum vs_err restore_exchange(struct restore *r)
 	x->r = r;
 	x->keys = r->fs->keys;
 	x->steps_max = STEPS_MAX;
+	x->renewed_ms = fs_now_ms(r->fs);
 	*x->levels = (struct level){.live = r->dir, .copy = r->staging.copies};
 	x->done.is_behind = r->resumed != NULL;
 	/* Its caller cannot interrupt it any more, and the copy no longer needs the snapshot. */
@@ -618,7 +633,7 @@ enum vs_err restore_exchange(struct restore *r)
 	do {
 		restore_renew_whole(r->fs, r->whole);
 		err = exchange_some(x);
-	} while (!err && !x->done.is_complete && !(err = staging_finish(&r->staging)));
+	} while (!err && !x->done.is_complete && !(err = renew(x)));
 	txn_fini(&x->txn);
 	free(x->levels);
 	free(x);

@@ -233,9 +233,22 @@ static void it_needs_neither_the_snapshot_nor_the_directory_it_was_in(void **sta
 	world_free(&w);
 }
 
+static void a_restore_takes_few_entries(void **state)
+{
+	enum { ENTRIES_MAX = 115 };
+	const uint64_t snapshot = build(1), before = store_last_index(w.store);
+
+	(void)state;
+	OK(vfs_restore(w.fs, snapshot, nm(tops[0]), NULL, &(struct restore_result){0}));
+	assert_true(all_hold(1, false));
+	assert_in_range(store_last_index(w.store) - before, 1, ENTRIES_MAX);
+	world_free(&w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_restore_takes_few_entries),
 		cmocka_unit_test(a_directory_is_finished),
 		cmocka_unit_test(the_root_is_finished_in_every_volume),
 		cmocka_unit_test(a_later_restore_is_not_undone),
