@@ -7,7 +7,7 @@ import tempfile
 import time
 
 case, holder, pid, other = sys.argv[1:]
-MANY = 24  # more than a mount has threads
+MANY = 80  # more than a mount has threads
 
 
 def create(path):
@@ -27,7 +27,7 @@ def goes_on_beside(top, calls):
         try:
             waiting = [pool.submit(*call) for call in calls]
             began = time.monotonic()
-            for n in range(10):
+            for n in range(6):
                 time.sleep(0.2)  # the calls get ahead
                 os.mkdir(f"{top}/new{n}")
                 os.rename(f"{top}/new{n}", f"{top}/idle/{n}")
