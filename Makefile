@@ -274,7 +274,7 @@ test-debian: ## make run, test and deb in a fresh Debian 13, or RELEASE=bookworm
 test-arm64: ## cross-build, and open the format fixtures under qemu-user; as root
 	+@bash tests/platform/arm64.sh
 
-CHECKS := tidy mutants-apply lint test-asan test-tsan
+CHECKS := tidy mutants-apply lint test-asan test-tsan test-races
 STEPS := test test-long test-guest test-s3 test-containers test-kubernetes $(CHECKS) test-systemd test-debian test-arm64 \
 	torture torture-guest mutants
 release-check: deps-check ## all but soak and fuzz, for hours; STEPS="target..." selects; as root
@@ -284,7 +284,7 @@ release-check: deps-check ## all but soak and fuzz, for hours; STEPS="target..."
 
 check: deps-check ## tests under sanitizers, and every linter
 	for step in $(CHECKS); do $(MAKE) $$step || exit; done
-.PHONY: test-asan test-tsan
+.PHONY: test-asan test-tsan test-races
 test-asan: deps ## the C tests under the address and undefined behaviour sanitizers
 	$(MAKE) VARIANT=asan tests
 	TEST_SECONDS=3600 VARIANT=asan bash tests/run.sh unit crash sim fuzz
@@ -293,6 +293,9 @@ test-tsan: deps ## the unit tests that can create a thread, under the thread san
 	$(call show,MAKE,tsan)$(MAKE) VARIANT=tsan programs $(TSAN_UNITS)
 	@TEST_SECONDS=3600 VARIANT=tsan bash tests/run.sh \
 		$$(nm -A $(TSAN_UNITS) | sed -n 's,.*/\(.*\): *U pthread_create.*,\1,p')
+test-races: deps ## parallel work on the mounts of a cluster, under the thread sanitizer
+	$(call show,MAKE,tsan)$(MAKE) VARIANT=tsan programs
+	@VARIANT=tsan bash tests/run.sh parallel_work
 
 tidy: $(call objs,$(filter-out tests/% %.h,$(ALL_SRC))) ## rules for includes, call cycles and style (tests/tidy.sh)
 	@CC='$(CC)' sh tests/tidy.sh selftest
