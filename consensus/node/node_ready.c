@@ -60,6 +60,9 @@ enum node_spare node_can_be_spared(struct node *n)
 	uint64_t index = 0;
 
 	node_status(n, &st);
+	/* A removed node gets no more reports, and does not forget its leader. */
+	if (st.count && !node_status_find(&st, st.id))
+		return NODE_SPARE_YES;
 	for (const struct node_peer *p = st.peer; p < st.peer + st.count; p++)
 		if (p->applied > index)
 			index = p->applied;

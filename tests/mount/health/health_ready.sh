@@ -71,3 +71,9 @@ for n in 1 2 3; do
 	await 200 800$n /ready
 	await 200 800$n /spare
 done
+
+# A removed member hears nothing more, and still knows its last leader.
+rm m1/filler
+vs_wait 120 cl_admin 1 member remove 3 || fail "cannot remove node 3"
+await 503 8003 /ready
+! answers 412 8003 /spare || fail "node 3 may not stop after its removal"
