@@ -22,8 +22,9 @@
 #define LOCKED_FILES_PER_PASS 64u
 #define MS INT64_C(1000000)
 
-/* Unlinked files that go in one transaction, claimed in ascending order. */
+/* Unlinked or owned files whose keys go together, claimed in ascending order. */
 struct batch {
+	enum key_kind kind;
 	uint32_t count;
 	struct inode *inode[OBJECT_SWEEP_BATCH];
 };
@@ -70,10 +71,18 @@ static enum vs_err VS_MUST_USE sweep_batch(struct fs *fs, struct batch *b)
 
 	for (uint32_t n = 0; n < b->count; n++)
 		ids[n] = b->inode[n]->id;
-	err = object_sweep_unlinked(fs->keys, fs->session, ids, b->count, NULL);
+	err = b->kind == KEY_LOCK_HOLDER
+		      ? owner_sweep(fs, b->inode, b->count)
+		      : object_sweep_unlinked(fs->keys, fs->session, ids, b->count, NULL);
 	while (b->count)
 		inode_give(&fs->table, b->inode[--b->count]);
 	return err;
+}
+
+static enum vs_err VS_MUST_USE add_to_batch(struct fs *fs, struct batch *b, struct inode *i)
+{
+	b->inode[b->count++] = i;
+	return b->count == OBJECT_SWEEP_BATCH ? sweep_batch(fs, b) : VS_OK;
 }
 
 static enum vs_err VS_MUST_USE sweep_key(struct fs *fs, const struct key *k, struct batch *b)
@@ -105,7 +114,7 @@ static enum vs_err VS_MUST_USE sweep_key(struct fs *fs, const struct key *k, str
 	}
 	prunes = k->b[0] == KEY_UNLINKED &&
 		 known_name_of(reference_table(fs), id, &(struct known_name){0});
-	err = file == id && !prunes ? VS_OK : sweep_batch(fs, b);
+	err = (file == id && !prunes) || k->b[0] == KEY_LOCK_HOLDER ? VS_OK : sweep_batch(fs, b);
 	if (prunes)
 		reference_prune(fs, id);
 	if (!err)
@@ -119,14 +128,14 @@ static enum vs_err VS_MUST_USE sweep_key(struct fs *fs, const struct key *k, str
 		return VS_OK;
 	}
 	if (k->b[0] == KEY_LOCK_HOLDER) {
-		err = file == id ? lock_sweep(fs, i) : owner_sweep(fs, i);
+		if (file != id)
+			return add_to_batch(fs, b, i);
+		err = lock_sweep(fs, i);
 	} else if (!orphan_is_needed(i, id) && !is_aside(fs, file, id) &&
 		   !aside_keeps_copy(fs, file, id) &&
 		   !(k->b[0] == KEY_UNLINKED && reference_exists(fs, id))) {
-		if (k->b[0] == KEY_UNLINKED && file == id) {
-			b->inode[b->count++] = i;
-			return b->count == OBJECT_SWEEP_BATCH ? sweep_batch(fs, b) : VS_OK;
-		}
+		if (k->b[0] == KEY_UNLINKED && file == id)
+			return add_to_batch(fs, b, i);
 		err = object_sweep_key(fs->keys, k, NULL);
 	}
 	inode_give(&fs->table, i);
@@ -159,7 +168,7 @@ static uint64_t last_id(struct fs *fs, enum key_kind kind)
 static bool sweep_keys(struct fs *fs, enum key_kind kind, uint64_t *id, uint64_t last,
 		       uint64_t most)
 {
-	struct batch b = {0};
+	struct batch b = {.kind = kind};
 	struct key prefix, k;
 	bool going = true;
 

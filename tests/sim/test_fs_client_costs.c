@@ -119,6 +119,35 @@ static void an_idle_mount_does_no_work_for_each_locked_file(void **state)
 	assert_in_range(turns[1], 1, turns[0] * 11 / 10);
 }
 
+static void idle_owners_give_up_their_files_together(void **state)
+{
+	enum { OWNED = 64 };
+	struct vfs_handle *files[OWNED];
+	struct group g;
+	uint64_t proposals;
+
+	(void)state;
+	begin(&g);
+	open_files(&g, files, 0, OWNED);
+	for (uint32_t n = 0; n < OWNED; n++) {
+		OK(vfs_write(g.fs[A], &g.c, files[n], 0, "x", 1, false));
+		OK(vfs_fsync(g.fs[A], &g.c, files[n]));
+		assert_true(capability_may_be_own(g.fs[A], vfs_handle_id(files[n]), RIGHT_WRITE));
+	}
+	proposals = status_of(&g, A).proposals;
+	pass_ms(3000);
+	proposals = status_of(&g, A).proposals - proposals;
+	for (uint32_t n = 0; n < OWNED; n++) {
+		struct inode *i = files[n]->inode;
+
+		assert_false(capability_may_be_own(g.fs[A], i->id, RIGHTS_OF_OWNERS));
+		/* The kernel's pages stay current. */
+		assert_int_equal(i->kernel.mark.change, refresh_read_mark(g.fs[A], i).change);
+	}
+	mesh_free(g.m);
+	assert_in_range(proposals, 1, OWNED / 4);
+}
+
 struct contender {
 	struct client *client;
 	struct fs *fs;
@@ -216,6 +245,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_lock_looks_only_at_the_files_that_have_changed),
 		cmocka_unit_test(an_idle_mount_does_no_work_for_each_locked_file),
+		cmocka_unit_test(idle_owners_give_up_their_files_together),
 		cmocka_unit_test(ten_times_the_clients_do_not_double_the_cost_of_a_lock),
 	};
 
