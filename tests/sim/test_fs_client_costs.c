@@ -21,7 +21,8 @@ static void open_files(struct group *g, struct vfs_handle **files, uint32_t from
 		char name[16];
 
 		snprintf(name, sizeof name, "f%u", n);
-		files[n] = open_for_kernel(g, write_file(g, g->member, OBJECT_ROOT, name, 1));
+		files[n] = open_for_kernel(g, write_file(g, g->member, OBJECT_ROOT, name,
+							 OBJECT_BLOCK));
 	}
 }
 
@@ -117,6 +118,35 @@ static void an_idle_mount_does_no_work_for_each_locked_file(void **state)
 	}
 	mesh_free(g.m);
 	assert_in_range(turns[1], 1, turns[0] * 11 / 10);
+}
+
+static uint64_t requests_of_commits(struct group *g, struct vfs_handle *h)
+{
+	static const uint8_t page[2 * OBJECT_BLOCK];
+	const uint64_t requests = status_of(g, A).requests;
+
+	for (uint32_t n = 0; n < ROUNDS; n++) {
+		OK(vfs_write(g->fs[A], &g->c, h, 0, page, sizeof page, false));
+		OK(vfs_fsync(g->fs[A], &g->c, h));
+		pass_ms(200);
+	}
+	return status_of(g, A).requests - requests;
+}
+
+static void commits_begin_no_survey_of_all_open_files(void **state)
+{
+	struct vfs_handle *files[FILES];
+	struct group g;
+	uint64_t few, many;
+
+	(void)state;
+	begin_from(&g, (struct mesh_config){.count = 3, .client_cache_bytes = 16u << 20}, false);
+	open_files(&g, files, 0, 1);
+	few = requests_of_commits(&g, files[0]);
+	open_files(&g, files, 1, FILES);
+	many = requests_of_commits(&g, files[0]);
+	mesh_free(g.m);
+	assert_in_range(many, ROUNDS, 2 * few);
 }
 
 static void idle_owners_give_up_their_files_together(void **state)
@@ -245,6 +275,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_lock_looks_only_at_the_files_that_have_changed),
 		cmocka_unit_test(an_idle_mount_does_no_work_for_each_locked_file),
+		cmocka_unit_test(commits_begin_no_survey_of_all_open_files),
 		cmocka_unit_test(idle_owners_give_up_their_files_together),
 		cmocka_unit_test(ten_times_the_clients_do_not_double_the_cost_of_a_lock),
 	};
