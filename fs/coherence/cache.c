@@ -174,31 +174,20 @@ enum vs_err cache_fresh_child(struct fs *fs, uint64_t id)
 }
 
 enum vs_err cache_fresh_entry(struct fs *fs, uint64_t dir, struct bytes name,
-			      const struct vs_cancel *cancel)
+			      const struct vs_cancel *cancel, uint64_t *id)
 {
 	struct object_entry e;
 
+	*id = 0;
 	if (!fs->coherence->grants)
 		return VS_OK;
 	/* Its holder's queue may give the name to any object. */
 	if (delegation_is_foreign(fs, dir))
 		return fresh(fs, 0, cancel);
-	return object_lookup(fs->keys, dir, name, &e) ? VS_OK : fresh(fs, e.object, cancel);
-}
-
-bool cache_find_withheld(struct fs *fs, uint64_t dir, struct bytes name, struct vfs_attr *out)
-{
-	struct object_entry e;
-	struct object_raw raw;
-	struct object o;
-
-	if (!fs->has_owners || record_lookup(fs, dir, name, &e) ||
-	    !delegation_is_withheld(fs, e.object) || object_get(fs->keys, e.object, &raw, &o))
-		return false;
-	record_attr(&o, e.object, out);
-	out->volatile_ = out->volatile_name = true;
-	notify_attributes(fs, e.object); /* a kernel that has the object keeps its size */
-	return true;
+	if (object_lookup(fs->keys, dir, name, &e))
+		return VS_OK;
+	*id = e.object;
+	return fresh(fs, e.object, cancel);
 }
 
 void cache_note_found(struct fs *fs, const struct vfs_attr *a)
@@ -272,31 +261,47 @@ void cache_grant_created(struct fs *fs, const struct vfs_call *c, uint64_t dir, 
 }
 
 /* The names of files are granted only in listings, where their use is imminent. */
-struct grant cache_grant_name(struct fs *fs, uint64_t dir, struct bytes name, bool listed,
-			      uint32_t caller, uint64_t *id)
+static struct grant grant_entry(struct fs *fs, const struct lookup *l, uint64_t id,
+				const struct object *o)
 {
-	struct object_entry e = {0};
+	const bool is_dir = S_ISDIR(o->mode);
+	const bool named = is_dir || (l->is_listed && o->ctime_ns < fs_now(fs) - SETTLED_NS);
+	const struct grant_name as = {l->dir, grant_name_hash(l->dir, l->name), is_dir,
+				      l->is_listed};
+	struct grant grant;
+
+	/* Linux 6.1 lets a late reply restore an inode that was evicted through another name. */
+	if (o->session || owner_is_possible(fs, o) || (!is_dir && o->nlink != 1))
+		return (struct grant){0};
+	grant = grants_give(fs->coherence->grants, fs->replica, fs_now_ms(fs), id,
+			    (struct grant_request){.caller = l->caller,
+						   .name = named ? &as : NULL});
+	/* A change of an ACL may have gone unseen.  Only a GETATTR makes the kernel ask. */
+	if (fs->coherence->unobserved > 1 && (o->flags & OBJECT_HAS_XATTR))
+		grant.attr_ms = 0;
+	return grant;
+}
+
+enum vs_err cache_stat_entry(struct fs *fs, const struct lookup *l, uint64_t id,
+			     struct vfs_attr *out)
+{
+	const bool is_withheld = !l->is_listed && delegation_is_withheld(fs, id);
 	struct grant grant = {0};
 	struct object_raw raw;
 	struct object o;
+	enum vs_err err;
 
-	/* Linux 6.1 lets a late reply restore an inode that was evicted through another name. */
-	if (fs->coherence->grants && !record_lookup(fs, dir, name, &e) &&
-	    !record_get(fs, e.object, &raw, &o) && !o.session && !owner_is_possible(fs, &o) &&
-	    (S_ISDIR(o.mode) || o.nlink == 1)) {
-		bool named = S_ISDIR(o.mode) || (listed && o.ctime_ns < fs_now(fs) - SETTLED_NS);
-		const struct grant_name as = {dir, grant_name_hash(dir, name), S_ISDIR(o.mode),
-					      listed};
-
-		grant = grants_give(fs->coherence->grants, fs->replica, fs_now_ms(fs), e.object,
-				    (struct grant_request){.caller = caller,
-							   .name = named ? &as : NULL});
-		/* A change of an ACL may have gone unseen.  Only a GETATTR makes the kernel ask. */
-		if (fs->coherence->unobserved > 1 && (o.flags & OBJECT_HAS_XATTR))
-			grant.attr_ms = 0;
+	if (is_withheld && !object_get(fs->keys, id, &raw, &o)) {
+		record_attr(&o, id, out);
+		out->is_withheld = out->volatile_ = out->volatile_name = true;
+		notify_attributes(fs, id); /* a kernel that has the object keeps its size */
+		return VS_OK;
 	}
-	*id = e.object;
-	return grant;
+	if (fs->coherence->grants && !record_get(fs, id, &raw, &o))
+		grant = grant_entry(fs, l, id, &o);
+	err = draft_stat_id(fs, id, out);
+	out->grant = grant;
+	return err;
 }
 
 static uint32_t timeout_ms(uint64_t now, uint64_t until_ms, uint32_t accepted_ms)

@@ -24,9 +24,9 @@ void cache_set_kernel(struct fs *fs, const struct grant_kernel *kernel);
  */
 enum vs_err VS_MUST_USE cache_fresh(struct fs *fs, uint64_t id, uint32_t caller,
 				    const struct vs_cancel *cancel);
-/* The same for the object that a name stands for, before a lookup. */
+/* The same for the object that a name stands for, before a lookup.  *id: that object, or 0. */
 enum vs_err VS_MUST_USE cache_fresh_entry(struct fs *fs, uint64_t dir, struct bytes name,
-					  const struct vs_cancel *cancel);
+					  const struct vs_cancel *cancel, uint64_t *id);
 /* The same for all files that are open for reading. */
 enum vs_err VS_MUST_USE cache_fresh_open_files(struct fs *fs);
 /* Wait for the fences of a directory only, after a barrier. */
@@ -41,15 +41,23 @@ void cache_await_fences(struct fs *fs, uint64_t dir);
 /* vfs_getattr that also sets out->grant. */
 enum vs_err VS_MUST_USE cache_getattr(struct fs *fs, uint64_t id, uint32_t caller,
 				      struct vfs_attr *out);
+/* A kernel's lookup. */
+struct lookup {
+	uint64_t dir;
+	struct bytes name;
+	uint64_t expected; /* the object that the request has seen under that name; or 0 */
+	uint32_t caller;
+	bool is_listed; /* it is a part of a listing */
+};
+
 /*
- * A lookup has its directory's lock, so it does not wait for a silent holder of what it finds.
- * True: there is one.  *out has the stored attributes, which the kernel has to ask for again.
+ * The attributes of object id for a lookup, with a grant that holds if the name is read afterwards.
+ * A lookup has its directory's lock, so it does not wait for a silent holder of the object.  It
+ * then gives the stored attributes, with out->is_withheld.
  */
-bool cache_find_withheld(struct fs *fs, uint64_t dir, struct bytes name, struct vfs_attr *out);
-/* Call before a lookup: the grant for the object *id of a name.  listed: within a listing. */
-struct grant cache_grant_name(struct fs *fs, uint64_t dir, struct bytes name, bool listed,
-			      uint32_t caller, uint64_t *id);
-/* Call after it, with its result. */
+enum vs_err VS_MUST_USE cache_stat_entry(struct fs *fs, const struct lookup *l, uint64_t id,
+					 struct vfs_attr *out);
+/* Call with the result of a lookup. */
 void cache_note_found(struct fs *fs, const struct vfs_attr *a);
 /* The call has just made object *a under that name.  Set a->grant, if it is delegated. */
 void cache_grant_created(struct fs *fs, const struct vfs_call *c, uint64_t dir, struct bytes name,

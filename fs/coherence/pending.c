@@ -46,11 +46,6 @@ enum vs_err pending_confirm_refusal(struct fs *fs, uint64_t dir, struct bytes na
 	return now.object == (e ? e->object : 0) ? err : VS_ERR_COND;
 }
 
-enum vs_err pending_reread(struct fs *fs, uint64_t dir, struct bytes name, struct object_entry *e)
-{
-	return coherence_is_shared(fs) ? record_lookup(fs, dir, name, e) : VS_OK;
-}
-
 enum vs_err pending_remove(struct fs *fs, uint64_t id)
 {
 	uint8_t v[16 + KEY_NAME_MAX]; /* directory, cookie, name */

@@ -19,9 +19,6 @@ enum vs_err VS_MUST_USE pending_settle(struct fs *fs, struct vfs_call *c, uint64
  */
 enum vs_err VS_MUST_USE pending_confirm_refusal(struct fs *fs, uint64_t dir, struct bytes name,
 						const struct object_entry *e, enum vs_err err);
-/* Read the name again if another node may have changed it since *e was read. */
-enum vs_err VS_MUST_USE pending_reread(struct fs *fs, uint64_t dir, struct bytes name,
-				       struct object_entry *e);
 /* Take back a pending file of this session, as if it had never been created. */
 enum vs_err VS_MUST_USE pending_remove(struct fs *fs, uint64_t id);
 

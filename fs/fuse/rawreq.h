@@ -86,6 +86,7 @@ struct rawreq {
 	uint32_t caller;     /* thread id; 0: in another PID namespace */
 	uint64_t handle;     /* GETATTR: of a read or seek; else 0 */
 	uint64_t interrupts; /* INTERRUPT: which request */
+	uint64_t found;      /* LOOKUP: the object that the gate has seen under the name; or 0 */
 	enum rawreq_needs needs;
 	bool mount_point; /* asks for the attributes of the root */
 	bool ends;        /* gives something up, and is not asked again when it fails */

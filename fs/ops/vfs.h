@@ -30,9 +30,10 @@
 /* The object of a name; "." and ".." work. */
 enum vs_err VS_MUST_USE vfs_lookup(struct fs *fs, uint64_t dir, struct bytes name,
 				   struct vfs_attr *out);
-/* The same, and it sets out->grant (cache.h).  listed: for an entry of a listing. */
-enum vs_err VS_MUST_USE vfs_lookup_cached(struct fs *fs, uint64_t dir, struct bytes name,
-					  bool listed, uint32_t caller, struct vfs_attr *out);
+struct lookup;
+/* The same for a kernel (cache.h). */
+enum vs_err VS_MUST_USE vfs_lookup_cached(struct fs *fs, const struct lookup *l,
+					  struct vfs_attr *out);
 /* Make a directory, an empty file, a socket, a fifo or a device (mode says which). */
 enum vs_err VS_MUST_USE vfs_make(struct fs *fs, struct vfs_call *c, uint64_t dir, struct bytes name,
 				 uint32_t mode, uint64_t rdev, struct vfs_attr *out);

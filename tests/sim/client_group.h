@@ -140,7 +140,7 @@ static inline enum vs_err look_up(struct group *g, uint32_t id, uint64_t dir, co
 	enum vs_err err = cache_fresh(g->fs[id], dir, 0, NULL);
 
 	if (!err)
-		err = cache_fresh_entry(g->fs[id], dir, bytes_text(name), NULL);
+		err = cache_fresh_entry(g->fs[id], dir, bytes_text(name), NULL, &(uint64_t){0});
 	return err ? err : vfs_lookup(g->fs[id], dir, bytes_text(name), a);
 }
 

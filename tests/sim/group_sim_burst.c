@@ -175,7 +175,8 @@ static enum vs_err VS_MUST_USE read_target(struct call *u, const struct group_bu
 	struct vfs_attr a;
 	uint8_t *data;
 	size_t len = 0;
-	enum vs_err err = cache_fresh_entry(u->fs, b->dir, group_text("target"), NULL);
+	enum vs_err err =
+		cache_fresh_entry(u->fs, b->dir, group_text("target"), NULL, &(uint64_t){0});
 
 	*step = 0;
 	if (!err && (err = vfs_lookup(u->fs, b->dir, group_text("target"), &a)) == VS_ERR_NOENT)

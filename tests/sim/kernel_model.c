@@ -298,14 +298,12 @@ enum vs_err km_getattr(struct km_call *c, uint64_t id, struct vfs_attr *out)
 	return err;
 }
 
-static enum vs_err fill_entry(const struct km_call *c, uint64_t dir, struct bytes name, bool listed,
-			      struct reply *r)
+static enum vs_err fill_entry(struct km *k, const struct lookup *l, struct reply *r)
 {
-	struct km *k = c->k;
-	enum vs_err err = vfs_lookup_cached(k->fs, dir, name, listed, caller_of(c), &r->attr);
+	enum vs_err err = vfs_lookup_cached(k->fs, l, &r->attr);
 	struct vfs_attr first = r->attr;
 
-	r->name = hash_of(name);
+	r->name = hash_of(l->name);
 	if (!err)
 		refresh_attr(k->fs, &r->attr, REFRESH_ASKS);
 	r->reread = r->attr.nlink != first.nlink || r->attr.ctime_ns != first.ctime_ns;
@@ -319,14 +317,15 @@ static enum vs_err send_lookup(const struct km_call *c, uint64_t dir, struct byt
 {
 	struct km *k = c->k;
 	struct alias_lookup l = {caller_of(c), dir, name};
+	struct lookup asked = {.dir = dir, .name = name, .caller = caller_of(c)};
 	enum vs_err err;
 
 	*r = (struct reply){.version = k->version};
 	if (!enter_daemon(k))
 		return VS_ERR_STOPPED;
-	err = cache_fresh_entry(k->fs, dir, name, NULL);
+	err = cache_fresh_entry(k->fs, dir, name, NULL, &asked.expected);
 	if (!err)
-		err = fill_entry(c, dir, name, false, r);
+		err = fill_entry(k, &asked, r);
 	if (!err)
 		alias_choose(k->fs, &l, &r->attr);
 	if (!err)
@@ -396,10 +395,11 @@ struct listing {
 static bool add_listed(void *arg, const struct vfs_dirent *d)
 {
 	struct listing *l = arg;
+	const struct lookup asked = {l->dir, d->name, d->id, caller_of(l->call), true};
 	struct reply r = {.version = l->version};
 
-	if (d->off > 2 && l->count < LISTED_MAX &&
-	    !fill_entry(l->call, l->dir, d->name, true, &r) && r.attr.id == d->id)
+	if (d->off > 2 && l->count < LISTED_MAX && !fill_entry(l->call->k, &asked, &r) &&
+	    r.attr.id == d->id)
 		l->reply[l->count++] = r;
 	return l->each(l->arg, d);
 }

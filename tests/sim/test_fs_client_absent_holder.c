@@ -327,17 +327,19 @@ static void a_name_is_found_without_its_silent_holder(void **state)
 	coop_pause(holder, 5000 * MS);
 	began_ms = fs_now_ms(fs);
 	OK(cache_fresh(fs, t.own.id, 0, NULL));
-	OK(cache_fresh_entry(fs, t.own.id, bytes_text("d0"), NULL));
-	assert_true(cache_find_withheld(fs, t.own.id, bytes_text("d0"), &a));
+	OK(cache_fresh_entry(fs, t.own.id, bytes_text("d0"), NULL, &(uint64_t){0}));
+	OK(vfs_lookup_cached(fs, &(struct lookup){.dir = t.own.id, .name = bytes_text("d0")}, &a));
+	assert_true(a.is_withheld);
 	assert_true(a.id == dir && !cache_timeouts(fs, &a).attr_ms);
 	OK(cache_fresh(fs, dir, 0, NULL));
-	OK(cache_fresh_entry(fs, dir, bytes_text("old"), NULL));
+	OK(cache_fresh_entry(fs, dir, bytes_text("old"), NULL, &(uint64_t){0}));
 	assert_in_range(fs_now_ms(fs) - began_ms, 0, 3000);
 	OK(cache_getattr(fs, dir, 0, &a));
 	assert_int_equal(a.mode, S_IFDIR | 0700);
 	store_tree();
 	OK(cache_fresh(fs, t.own.id, 0, NULL));
-	assert_false(cache_find_withheld(fs, t.own.id, bytes_text("d1"), &a));
+	OK(vfs_lookup_cached(fs, &(struct lookup){.dir = t.own.id, .name = bytes_text("d1")}, &a));
+	assert_false(a.is_withheld);
 }
 
 static void a_loss_concerns_only_its_volume(void **state)
