@@ -167,10 +167,10 @@ enum vs_err vfs_remove_if(struct fs *fs, struct vfs_call *c, uint64_t dir, struc
 	struct removal r = {.dir = dir, .name = name};
 	enum vs_err err;
 
-	if (decision_applied())
+	if (decision_is_applied(c->decision))
 		return VS_OK;
 	update_begin(&r.u, fs, c, NULL);
-	decision_watch(&r.u.txn);
+	r.u.is_decisive = true;
 	do {
 		err = load(fs, &r, is_dir);
 		if (!err)
@@ -180,7 +180,6 @@ enum vs_err vfs_remove_if(struct fs *fs, struct vfs_call *c, uint64_t dir, struc
 			err = (is_dir ? txn_rmdir : txn_unlink)(fs, &r.u.txn, &r);
 		err = dir_txn_require_path(fs, &r.u.txn, condition, dir, err);
 	} while (update_again(&r.u, &err));
-	decision_watch(NULL);
 	if (!err && is_dir)
 		dir_removed(fs, r.u.inode, &r.o);
 	else if (!err)

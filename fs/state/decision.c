@@ -2,9 +2,6 @@
 
 #include "engine/base/assert.h"
 
-static _Thread_local struct ledger_entry *current;
-static _Thread_local bool awaits_commit;
-
 struct ledger_entry *decision_find(uint64_t request)
 {
 	struct ledger_entry *e = ledger_next(NULL);
@@ -14,58 +11,35 @@ struct ledger_entry *decision_find(uint64_t request)
 	return e;
 }
 
-bool decision_begin(uint64_t request, bool is_repeated)
+struct ledger_entry *decision_begin(uint64_t request, bool is_repeated)
 {
-	vs_assert(!current);
-	current = is_repeated ? decision_find(request) : NULL;
-	if (!current)
-		current = ledger_add(
-			&(struct ledger_entry){.kind = LEDGER_DECISION, .request = request});
-	vs_assert(!current || current->decision.outcome.state == OUTCOME_NO_EFFECT ||
-		  decision_applied()); /* V20 */
-	return current;
+	struct ledger_entry *e = is_repeated ? decision_find(request) : NULL;
+
+	if (!e)
+		e = ledger_add(&(struct ledger_entry){.kind = LEDGER_DECISION, .request = request});
+	vs_assert(!e || e->decision.outcome.state == OUTCOME_NO_EFFECT ||
+		  decision_is_applied(e)); /* V20 */
+	return e;
 }
 
-void decision_end(void)
+void decision_note_object(struct ledger_entry *e, uint64_t id, uint32_t open_flags)
 {
-	vs_assert(!awaits_commit);
-	ledger_remove(current);
-	current = NULL;
-}
-
-void decision_watch(const struct txn *t)
-{
-	outcome_watch(t, t && current ? &current->decision.outcome : NULL);
-}
-
-void decision_note_object(uint64_t id, uint32_t open_flags)
-{
-	if (!current)
+	if (!e)
 		return;
-	current->decision.id = id;
-	current->decision.open_flags = open_flags;
+	e->decision.id = id;
+	e->decision.open_flags = open_flags;
 }
 
-void decision_await_commit(bool awaits)
+bool decision_is_applied(const struct ledger_entry *e)
 {
-	awaits_commit = awaits && current;
+	return e && e->decision.outcome.state == OUTCOME_APPLIED;
 }
 
-bool decision_awaits_commit(void)
+bool decision_finish(struct ledger_entry *e)
 {
-	return awaits_commit;
-}
+	const bool is_first = !e || !e->decision.is_finished;
 
-struct ledger_entry *decision_applied(void)
-{
-	return current && current->decision.outcome.state == OUTCOME_APPLIED ? current : NULL;
-}
-
-bool decision_finish(void)
-{
-	const bool is_first = !current || !current->decision.is_finished;
-
-	if (current)
-		current->decision.is_finished = true;
+	if (e)
+		e->decision.is_finished = true;
 	return is_first;
 }

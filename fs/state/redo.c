@@ -10,7 +10,6 @@
 static struct ledger_block *blocks; /* number 0 stands for none */
 static struct mutex mutex = {PTHREAD_MUTEX_INITIALIZER};
 static uint32_t free_blocks[LEDGER_BLOCKS] GUARDED_BY(mutex), free_count GUARDED_BY(mutex);
-static _Thread_local uint64_t writer;
 
 struct ledger_block *redo_next(const struct ledger_entry *log, const struct ledger_block *b)
 {
@@ -59,7 +58,8 @@ static uint32_t allocate(size_t count)
 	return first;
 }
 
-bool redo_add(struct ledger_entry *log, uint64_t off, struct bytes data, bool appends)
+bool redo_add(struct ledger_entry *log, uint64_t writer, uint64_t off, struct bytes data,
+	      bool appends)
 {
 	const size_t count =
 		(off % LEDGER_BLOCK_BYTES + data.len + LEDGER_BLOCK_BYTES - 1) / LEDGER_BLOCK_BYTES;
@@ -92,11 +92,6 @@ bool redo_add(struct ledger_entry *log, uint64_t off, struct bytes data, bool ap
 	r->last = last;
 	r->count += (uint32_t)count;
 	return true;
-}
-
-void redo_set_writer(uint64_t request)
-{
-	writer = request;
 }
 
 void redo_take_back(uint64_t request)

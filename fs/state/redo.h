@@ -17,12 +17,11 @@
 
 /* NULL: the ledger is full. */
 struct ledger_entry *redo_begin(uint64_t id, bool replaces);
-/* Add a write as a whole.  False: there is no room, and the log has to end. */
-bool redo_add(struct ledger_entry *log, uint64_t off, struct bytes data, bool appends);
+/* Add a write of request `writer` as a whole.  False: there is no room, and the log has to end. */
+bool redo_add(struct ledger_entry *log, uint64_t writer, uint64_t off, struct bytes data,
+	      bool appends);
 /* Take the write of that request off the log that has it, if any, because it is served anew. */
 void redo_take_back(uint64_t request);
-/* The writes that this thread adds from now on belong to that request. */
-void redo_set_writer(uint64_t request);
 /* A step has stored the blocks of the file in this range.  A replacement is then committed. */
 void redo_drop(struct ledger_entry *log, struct span stored);
 /* A step has stored all blocks of the file that have none of these bytes. */
