@@ -111,18 +111,35 @@ static bool needs_record(struct fs *fs, const struct inode *i)
 	       !(name_is_unlinked(i) && i->owner > OWNER_MAPPING);
 }
 
-enum vs_err ownership_prepare_change(struct fs *fs, struct inode *i, bool appends)
+static enum vs_err VS_MUST_USE find_rival(struct fs *fs, const struct inode *i,
+					  struct record_copy *r, uint32_t rights, uint64_t *rival)
 {
+	const enum vs_err err = record_load(fs, i, r);
+
+	*rival = 0;
+	return err ? err : capability_find_owner(fs, i->id, &r->o, rights, rival);
+}
+
+enum vs_err ownership_prepare_change(struct fs *fs, struct inode *i, struct record_copy *r,
+				     bool appends)
+{
+	uint64_t rival;
 	enum vs_err err = appends ? VS_OK : give_up_share(fs, i);
 
+	vs_assert(!r->is_read);
 	while (!err && fs_now_ms(fs) < i->turn_until_ms &&
 	       !capability_is_held(fs, i->id, owner_rivals_of(true)))
 		fs_pause_unclaimed(fs, i);
 	i->turn_until_ms = 0;
-	if (!err && !inode_draft(i) && !name_is_pending(i))
+	if (!err && coherence_is_shared(fs) && !inode_draft(i) && !name_is_pending(i) &&
+	    !find_rival(fs, i, r, owner_rivals_of(appends), &rival) && rival) {
+		r->is_read = false;
 		err = ownership_await_answer(fs, i, owner_rivals_of(appends));
-	if (!err && !appends)
+	}
+	if (!err && !appends && i->owner == OWNER_APPENDING) {
+		r->is_read = false;
 		err = give_up_share(fs, i); /* again, because the claim was released */
+	}
 	/* The record ends with the session.  A draft notices that at its commit (draft_rebase). */
 	if (i->owner && !inode_draft(i) && !name_is_pending(i) && needs_record(fs, i) &&
 	    !owner_recorded(fs, i))
@@ -143,56 +160,65 @@ static enum vs_err VS_MUST_USE txn_pass_over(struct fs *fs, struct txn *t, uint6
 	return err;
 }
 
-/* *o: the file's record after t; its tail is not valid. */
+/* Have the owners with these rights give way.  *passes_over: they are silent, and need not. */
+static enum vs_err VS_MUST_USE recall_rivals(struct fs *fs, uint64_t id, uint32_t rivals,
+					     bool replaces, bool *passes_over)
+{
+	const enum vs_err err =
+		capability_recall(fs, id, rivals, replaces ? RECALL_TRY : RECALL_AWAIT);
+
+	if (err != VS_ERR_BUSY || !replaces)
+		return err;
+	*passes_over = !capability_recall(fs, id, rivals, RECALL_SILENT);
+	return *passes_over ? VS_OK : capability_recall(fs, id, rivals, RECALL_AWAIT);
+}
+
+/* r->o becomes the file's record after t. */
 static enum vs_err VS_MUST_USE txn_become(struct fs *fs, struct txn *t, const struct inode *i,
-					  enum owner_state to, struct object *o)
+					  enum owner_state to, struct record_copy *r)
 {
 	const bool replaces = to == OWNER_REPLACING;
 	const uint32_t rivals = replaces ? capability_conflicts(RIGHT_REPLACE) & RIGHTS_OF_OWNERS
 					 : owner_rivals_of(to == OWNER_APPENDING);
-	struct object_raw raw;
-	uint64_t rival = 0;
-	enum vs_err err =
-		capability_recall(fs, i->id, rivals, replaces ? RECALL_TRY : RECALL_AWAIT);
-	const bool passes_over = err == VS_ERR_BUSY && replaces &&
-				 !capability_recall(fs, i->id, rivals, RECALL_SILENT);
+	bool passes_over = false;
+	uint64_t rival;
+	enum vs_err err = find_rival(fs, i, r, rivals, &rival);
 
-	if (err == VS_ERR_BUSY && replaces && !passes_over)
-		err = capability_recall(fs, i->id, rivals,
-					RECALL_AWAIT); /* it is busy, not silent */
-	if (!err || passes_over)
+	if (!err && rival) {
+		r->is_read = false;
+		err = recall_rivals(fs, i->id, rivals, replaces, &passes_over);
+		if (!err)
+			err = find_rival(fs, i, r, rivals, &rival);
+	}
+	if (!err)
 		err = usage_txn_unmapped(fs, t, i);
-	if (!err)
-		err = record_get(fs, i->id, &raw, o);
-	if (!err)
-		err = capability_find_owner(fs, i->id, o, rivals, &rival);
+	r->is_read = false;
 	if (err || (rival && !passes_over))
 		return err ? err : VS_ERR_COND;
-	if (object_is_replaced(o))
+	if (object_is_replaced(&r->o))
 		return VS_ERR_LOST;
-	owner_txn_begin(fs, t, i, to, o, &raw);
+	owner_txn_begin(fs, t, i, to, &r->o, &r->raw);
 	if (rival) /* a creator has got its record just now */
 		object_txn_owner(t, i->id, rival, false);
 	return rival ? txn_pass_over(fs, t, i->id) : VS_OK;
 }
 
 static enum vs_err VS_MUST_USE store_record(struct fs *fs, struct inode *i, struct vfs_call *c,
-					    enum owner_state to)
+					    struct record_copy *r, enum owner_state to)
 {
-	struct object o = {0};
 	struct update u;
 	enum vs_err err;
 
-	turn_await(fs, i->id);
+	r->is_read &= !turn_await(fs, i->id);
 	update_begin(&u, fs, c, i);
 	do {
 		if (u.rounds && u.rounds % CONFLICTS_PER_REQUEST == 0)
 			turn_request(fs, i->id);
-		err = txn_become(fs, &u.txn, i, to, &o);
+		err = txn_become(fs, &u.txn, i, to, r);
 		u.txn.lazy = true; /* it only keeps others out, as a delegation does */
 	} while (update_again(&u, &err));
 	if (!err)
-		owner_note_content(i, &o);
+		owner_note_content(i, &r->o);
 	return err;
 }
 
@@ -202,7 +228,7 @@ enum vs_err ownership_replace(struct fs *fs, struct inode *i, struct vfs_call *c
 	enum vs_err err = give_up_share(fs, i);
 
 	if (!err && owns)
-		err = store_record(fs, i, c, OWNER_REPLACING);
+		err = store_record(fs, i, c, &(struct record_copy){0}, OWNER_REPLACING);
 	if (!err)
 		err = draft_replace(fs, i, c);
 	if (!err && owns)
@@ -221,7 +247,8 @@ bool ownership_writes_through(const struct fs *fs, const struct vfs_call *c,
 	       ((flags | h->flags) & (VFS_OPEN_APPEND | VFS_OPEN_TRUNC | VFS_OPEN_CREATED));
 }
 
-enum vs_err ownership_acquire(struct fs *fs, struct inode *i, struct vfs_call *c, bool appends)
+enum vs_err ownership_acquire(struct fs *fs, struct inode *i, struct vfs_call *c,
+			      struct record_copy *r, bool appends)
 {
 	const enum owner_state to = appends ? OWNER_APPENDING : OWNER_WRITING;
 	enum vs_err err = VS_OK;
@@ -236,10 +263,10 @@ enum vs_err ownership_acquire(struct fs *fs, struct inode *i, struct vfs_call *c
 		return VS_OK;
 	}
 	if (needs_record(fs, i))
-		err = store_record(fs, i, c, to);
+		err = store_record(fs, i, c, r, to);
 	/* From here on, no other mount's change can come between the draft and the record. */
 	if (!err)
-		err = draft_rebase(fs, i);
+		err = draft_rebase_on(fs, i, r);
 	if (!err)
 		owner_move(i, to);
 	return err;

@@ -26,13 +26,14 @@ enum vs_err VS_MUST_USE ownership_replace(struct fs *fs, struct inode *i, struct
  * Call first in any change of the data.  It releases the claim to wait for a silent owner.
  * VS_ERR_BUSY: that one has neither answered nor expired.
  */
-enum vs_err VS_MUST_USE ownership_prepare_change(struct fs *fs, struct inode *i, bool appends);
+enum vs_err VS_MUST_USE ownership_prepare_change(struct fs *fs, struct inode *i,
+						 struct record_copy *r, bool appends);
 /* Whether a write through h with these flags is to be committed before it returns. */
 bool ownership_writes_through(const struct fs *fs, const struct vfs_call *c,
 			      const struct vfs_handle *h, uint32_t flags);
 /* Call before a write that stays in memory.  VS_ERR_BUSY as above. */
 enum vs_err VS_MUST_USE ownership_acquire(struct fs *fs, struct inode *i, struct vfs_call *c,
-					  bool appends);
+					  struct record_copy *r, bool appends);
 /* Commit, and cease to be the owner, because another mount asks. */
 enum vs_err VS_MUST_USE ownership_yield(struct fs *fs, struct inode *i);
 

@@ -43,11 +43,13 @@ void turn_request(struct fs *fs, uint64_t id)
 	txn_fini(&t);
 }
 
-void turn_await(struct fs *fs, uint64_t id)
+bool turn_await(struct fs *fs, uint64_t id)
 {
 	const struct turn *t = turn_of(fs, id);
 	const uint64_t until_ms = t->until_ms;
+	bool has_waited = false;
 
-	while (t->id == id && fs_now_ms(fs) < until_ms)
+	for (; t->id == id && fs_now_ms(fs) < until_ms; has_waited = true)
 		usleep(POLL_US);
+	return has_waited;
 }

@@ -23,7 +23,7 @@ void turn_note_success(struct fs *fs, uint64_t id);
  * record changes between two of its reads.
  */
 void turn_request(struct fs *fs, uint64_t id);
-/* Wait while it is another node's turn. */
-void turn_await(struct fs *fs, uint64_t id);
+/* Wait while it is another node's turn.  False: it is not. */
+bool turn_await(struct fs *fs, uint64_t id);
 
 #endif

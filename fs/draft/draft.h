@@ -16,9 +16,11 @@
 #include "fs/state/ledger.h"
 
 /* The draft of a regular file, rebased, or a new one in place. */
-enum vs_err VS_MUST_USE draft_open(struct fs *fs, struct inode *i, struct draft **out);
+enum vs_err VS_MUST_USE draft_open(struct fs *fs, struct inode *i, struct record_copy *r,
+				   struct draft **out);
 /* Rebase the draft if it needs that; a failure gives it up.  VS_ERR_CHANGED in DATA_ONE_SHOT. */
 enum vs_err VS_MUST_USE draft_rebase(struct fs *fs, struct inode *i);
+enum vs_err VS_MUST_USE draft_rebase_on(struct fs *fs, struct inode *i, struct record_copy *r);
 /* O_TRUNC: an empty next version beside the present one. */
 enum vs_err VS_MUST_USE draft_replace(struct fs *fs, struct inode *i, struct vfs_call *c);
 /*
@@ -32,6 +34,9 @@ enum vs_err VS_MUST_USE draft_read(struct fs *fs, struct inode *i, const struct 
 /* Put all bytes into the buffer, or none; the size grows, times are set. */
 enum vs_err VS_MUST_USE draft_write(struct fs *fs, struct inode *i, struct draft *d,
 				    struct vfs_call *c, uint64_t off, const void *buf, size_t len);
+enum vs_err VS_MUST_USE draft_write_on(struct fs *fs, struct inode *i, struct draft *d,
+				       struct vfs_call *c, struct record_copy *r, uint64_t off,
+				       struct bytes data);
 /* Undo the growth beyond size by a write at off, as far as its bytes are only in the buffer. */
 void draft_take_back(struct fs *fs, struct inode *i, uint64_t size, uint64_t off);
 /* The size becomes size; nothing is committed but what must be to forget stored bytes. */

@@ -66,7 +66,7 @@ enum vs_err replay_settle(struct fs *fs, struct ledger_entry *log, uint64_t *own
 enum vs_err replay_log(struct fs *fs, struct inode *i, const struct ledger_entry *log)
 {
 	struct draft *d;
-	enum vs_err err = draft_open(fs, i, &d);
+	enum vs_err err = draft_open(fs, i, &(struct record_copy){0}, &d);
 
 	vs_assert(!log->redo.proposed);
 	for (const struct ledger_block *b = NULL; !err && (b = redo_next(log, b));) {

@@ -114,11 +114,32 @@ static void a_lookup_does_not_trust_what_it_expects(void **state)
 	assert_true(a.id == other && a.size == 1);
 }
 
+static void a_first_write_reads_its_record_twice(void **state)
+{
+	struct vfs_handle *h = open_file(g, A, file, VFS_OPEN_WRITE);
+	struct reads first, next;
+
+	(void)state;
+	reads = (struct reads){0};
+	OK(vfs_write(fs, &g->c, h, 100, "x", 1, false));
+	first = take_reads("the first write");
+	OK(vfs_write(fs, &g->c, h, 200, "y", 1, false));
+	next = take_reads("the next write");
+	OK(vfs_flush(fs, &g->c, h));
+	vfs_release(fs, h);
+	assert_in_range(first.records, 1, 2);
+	assert_in_range(first.owners, 0, 1);
+	assert_int_equal(next.records, 1);
+	assert_int_equal(next.owners, 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(a_lookup_reads_its_entry_twice, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_lookup_does_not_trust_what_it_expects, set_up,
+						tear_down),
+		cmocka_unit_test_setup_teardown(a_first_write_reads_its_record_twice, set_up,
 						tear_down),
 	};
 
