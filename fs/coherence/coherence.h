@@ -2,7 +2,7 @@
  * coherence: all that is different when other nodes change the same file system.
  *
  * The folders above call into this one whether or not there are other nodes.  The folders below
- * get two settings from it: the grace period (hold.h) and the commit rules (data.h).
+ * learn that from fs->is_shared, and get the grace period (hold.h) from it.
  *
  * Thread rule: thread-safe, but for the functions of the life cycle.
  */

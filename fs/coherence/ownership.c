@@ -1,9 +1,8 @@
 #include "fs/coherence/ownership.h"
 #include "fs/coherence/coherence_int.h"
-#include "fs/coherence/turn.h"
-#include "fs/coherence/usage.h"
 #include "fs/draft/draft.h"
 #include "fs/draft/guard.h"
+#include "fs/draft/turn.h"
 
 /* After giving way, so that the other mount gets the file.  It asks appenders one after another. */
 #define TURN_MS 20u
@@ -191,7 +190,7 @@ static enum vs_err VS_MUST_USE txn_become(struct fs *fs, struct txn *t, const st
 			err = find_rival(fs, i, r, rivals, &rival);
 	}
 	if (!err)
-		err = usage_txn_unmapped(fs, t, i);
+		err = guard_txn_unmapped(fs, t, i);
 	r->is_read = false;
 	if (err || (rival && !passes_over))
 		return err ? err : VS_ERR_COND;

@@ -37,33 +37,6 @@ void usage_end(struct fs *fs, struct inode *i, struct vfs_handle *h)
 		(void)!lock_change(fs, NULL, i, &held, true); /* or lock_sweep does it */
 }
 
-enum vs_err usage_check_write(struct fs *fs, uint64_t id, uint32_t rights)
-{
-	const enum vs_err err =
-		capability_recall(fs, id, capability_conflicts(RIGHT_WRITE) & rights, RECALL_USE);
-
-	return err == VS_ERR_BUSY && capability_is_held(fs, id, rights & RIGHT_EXECUTE)
-		       ? VS_ERR_TXTBSY
-		       : err;
-}
-
-enum vs_err usage_txn_unmapped(struct fs *fs, struct txn *t, const struct inode *i)
-{
-	struct capability mapper = {0};
-	enum vs_err err;
-
-	if (!coherence_is_shared(fs) || (i->locked && handles_use(i, USAGE_MAP)))
-		return VS_OK;
-	/* The condition first: a mapping that begins between the two reads then fails it. */
-	err = object_txn_if_usage_unchanged(fs->keys, t, i->id);
-	if (!err)
-		err = capability_find(fs, i->id, RIGHT_MAP, &mapper);
-	if (err || !mapper.session)
-		return err;
-	err = usage_check_write(fs, i->id, RIGHT_MAP);
-	return err ? err : VS_ERR_COND;
-}
-
 enum vs_err usage_before_open(struct fs *fs, uint64_t id, uint32_t open_flags)
 {
 	enum vs_err err = VS_OK;

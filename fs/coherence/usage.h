@@ -24,13 +24,6 @@ enum vs_err VS_MUST_USE usage_lock(struct fs *fs, struct inode *i, enum object_u
 void usage_withdraw(struct fs *fs, struct inode *i, enum object_usage usage);
 /* h is about to be released: end its use. */
 void usage_end(struct fs *fs, struct inode *i, struct vfs_handle *h);
-/* Fail if another node has one of these RIGHTS_OF_USERS: VS_ERR_TXTBSY, VS_ERR_BUSY. */
-enum vs_err VS_MUST_USE usage_check_write(struct fs *fs, uint64_t id, uint32_t rights);
-/*
- * t changes the file's data: make it fail if another node maps the file first.  VS_ERR_BUSY: one
- * does. VS_ERR_COND: it has given way, so build t again.
- */
-enum vs_err VS_MUST_USE usage_txn_unmapped(struct fs *fs, struct txn *t, const struct inode *i);
 
 /*
  * munmap writes its pages back, but only the RELEASE commits them, which nobody waits for.  So an

@@ -28,7 +28,7 @@ static bool locks_are_gone(struct fs *fs, const struct inode *i)
 
 enum vs_err guard_txn_locks(struct fs *fs, struct txn *t, struct inode *i)
 {
-	enum vs_err err = locks_are_gone(fs, i) ? fs->rules->reclaim_locks(fs) : VS_OK;
+	enum vs_err err = locks_are_gone(fs, i) ? fs->reclaim_locks(fs) : VS_OK;
 
 	if (!err && i->locked)
 		err = require(fs, t, KEY_LOCK_HOLDER, i->id);
@@ -145,6 +145,33 @@ enum vs_err guard_txn_draft(struct fs *fs, struct txn *t, struct inode *i, const
 	return err;
 }
 
+enum vs_err guard_check_users(struct fs *fs, uint64_t id, uint32_t rights)
+{
+	const enum vs_err err =
+		capability_recall(fs, id, capability_conflicts(RIGHT_WRITE) & rights, RECALL_USE);
+
+	return err == VS_ERR_BUSY && capability_is_held(fs, id, rights & RIGHT_EXECUTE)
+		       ? VS_ERR_TXTBSY
+		       : err;
+}
+
+enum vs_err guard_txn_unmapped(struct fs *fs, struct txn *t, const struct inode *i)
+{
+	struct capability mapper = {0};
+	enum vs_err err;
+
+	if (!fs->is_shared || (i->locked && handles_use(i, USAGE_MAP)))
+		return VS_OK;
+	/* The condition first: a mapping that begins between the two reads then fails it. */
+	err = object_txn_if_usage_unchanged(fs->keys, t, i->id);
+	if (!err)
+		err = capability_find(fs, i->id, RIGHT_MAP, &mapper);
+	if (err || !mapper.session)
+		return err;
+	err = guard_check_users(fs, i->id, RIGHT_MAP);
+	return err ? err : VS_ERR_COND;
+}
+
 bool guard_ends_draft(enum vs_err err)
 {
 	return err == VS_ERR_NOENT || err == VS_ERR_LOST || err == VS_ERR_NO_QUORUM ||
@@ -195,7 +222,7 @@ void guard_give_up(struct fs *fs, struct inode *i, enum vs_err err)
 				fs->config.discarding(i->id, err);
 			unreported_add(fs, i);
 			i->lacks_stores = true;
-			fs->rules->dropped(fs, i->id);
+			fs->note_dropped(fs, i->id);
 		}
 		data_discard(fs, i);
 	}

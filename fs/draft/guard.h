@@ -30,6 +30,13 @@ enum vs_err VS_MUST_USE guard_txn_draft(struct fs *fs, struct txn *t, struct ino
  */
 enum vs_err VS_MUST_USE guard_check_creator(struct fs *fs, const struct inode *i,
 					    const struct object *o);
+/* VS_ERR_TXTBSY, VS_ERR_BUSY: another node has one of these RIGHTS_OF_USERS.  Needs no claim. */
+enum vs_err VS_MUST_USE guard_check_users(struct fs *fs, uint64_t id, uint32_t rights);
+/*
+ * t changes the file's data: make it fail if another node maps the file first.  VS_ERR_BUSY: one
+ * does. VS_ERR_COND: it has given way, so build t again.
+ */
+enum vs_err VS_MUST_USE guard_txn_unmapped(struct fs *fs, struct txn *t, const struct inode *i);
 /* Such a transaction ended with err: give the draft up if need be.  Returns what to report. */
 enum vs_err VS_MUST_USE guard_outcome(struct fs *fs, struct inode *i, enum vs_err err);
 /*

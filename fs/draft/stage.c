@@ -193,7 +193,7 @@ uint64_t stage_limit(struct fs *fs, const struct draft *d)
 	const uint64_t most = (uint64_t)WINDOWS_MAX * fs->chunk_bytes;
 
 	/* A staged window takes space twice in the admission of writes: as stored, and as dirty. */
-	if (!fs->rules->stages || fs->config.stepped || d->rebased || !space_is_ample(fs) ||
+	if (!fs->is_shared || fs->config.stepped || d->rebased || !space_is_ample(fs) ||
 	    atomic_load(&fs->dirty_bytes) + 2ull * fs->chunk_bytes > fs->config.dirty_bytes)
 		return 0;
 	return most < fs->config.dirty_bytes / 4 ? most : fs->config.dirty_bytes / 4;

@@ -1,6 +1,5 @@
 /* remove: unlink and rmdir, and what becomes of an object that loses a name. */
 #include "engine/object/object_versions.h"
-#include "fs/coherence/usage.h"
 #include "fs/coherence/writers.h"
 #include "fs/ops/ops.h"
 #include "fs/record/aside.h"
@@ -30,7 +29,7 @@ enum vs_err dir_txn_drop_name(struct fs *fs, struct txn *t, uint64_t dir, struct
 
 	/* A mapping may have begun since writers_prepare_removal, or its mount may be silent. */
 	if (!err && (o->flags & OBJECT_SUPERSEDED))
-		err = usage_txn_unmapped(fs, t, i);
+		err = guard_txn_unmapped(fs, t, i);
 	if (!err && o->nlink == 1)
 		err = aside_txn_recover_committed(fs, t, i->id, dir, o);
 	if (err)

@@ -780,7 +780,7 @@ static void a_page_from_before_a_foreign_write_is_refused(void **state)
 }
 
 static struct {
-	const struct commit_rules *rules;
+	struct keyspace *keys;
 	struct vfs_handle *handle;
 	uint32_t attempts;
 } late_mapping;
@@ -794,33 +794,33 @@ static char first_byte(struct fs *fs, struct vfs_handle *h)
 }
 
 /* The other session maps the file after the first attempt's check, and ends before the second. */
-static enum vs_err require_beside_mapping(struct fs *fs, struct txn *t, const struct inode *i)
+static enum vs_err propose_beside_mapping(void *self, const struct txn *t, struct txn_result *out)
 {
-	if (late_mapping.attempts++) {
-		assert_int_equal(first_byte(other, late_mapping.handle), '0');
-		vfs_release(other, late_mapping.handle);
-		return late_mapping.rules->txn_require(fs, t, i);
-	}
-	OK(late_mapping.rules->txn_require(fs, t, i));
+	if (late_mapping.attempts++)
+		return late_mapping.keys->ops->propose(self, t, out);
 	OK(mapping_begin(other, late_mapping.handle, USAGE_MAP, false));
-	return VS_OK;
+	assert_int_equal(late_mapping.keys->ops->propose(self, t, out), VS_ERR_COND);
+	assert_int_equal(first_byte(other, late_mapping.handle), '0');
+	vfs_release(other, late_mapping.handle);
+	return VS_ERR_COND;
 }
 
 static void no_write_is_committed_under_a_new_mapping(void **state)
 {
 	const uint64_t id = make_file(&w, OBJECT_ROOT, "f", "0");
 	struct vfs_handle *h = open_id(&w, id, VFS_OPEN_WRITE);
-	struct commit_rules rules = *w.fs->rules;
+	struct keyspace_ops ops = *w.fs->keys->ops;
+	struct keyspace keys = {&ops, w.fs->keys->self};
 	enum vs_err err;
 
 	(void)state;
 	OK(vfs_open(other, &w.c, id, VFS_OPEN_WRITE | VFS_OPEN_MAP, &late_mapping.handle));
 	OK(vfs_write(w.fs, &w.c, h, 0, "1", 1, false));
-	late_mapping.rules = w.fs->rules;
-	rules.txn_require = require_beside_mapping;
-	w.fs->rules = &rules;
+	late_mapping.keys = w.fs->keys;
+	ops.propose = propose_beside_mapping;
+	w.fs->keys = &keys;
 	err = vfs_fsync(w.fs, &w.c, h);
-	w.fs->rules = late_mapping.rules;
+	w.fs->keys = late_mapping.keys;
 	OK(err);
 	assert_int_equal(late_mapping.attempts, 2);
 	assert_int_equal(first_byte(w.fs, h), '1');

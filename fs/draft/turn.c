@@ -1,6 +1,6 @@
-#include "fs/coherence/turn.h"
+#include "fs/draft/turn.h"
 
-#include "fs/coherence/coherence_int.h"
+#include "fs/record/record.h"
 
 #include <unistd.h>
 
@@ -9,7 +9,7 @@
 
 static struct turn *turn_of(struct fs *fs, uint64_t id)
 {
-	return &fs->coherence->turn[id % TURNS];
+	return &fs->turn[id % TURNS];
 }
 
 void turn_note_refusal(struct fs *fs, uint64_t id)
