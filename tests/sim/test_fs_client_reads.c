@@ -1,5 +1,6 @@
 /* test_fs_client_reads: how often a request reads the same keys. */
 #include "engine/object/object_owner.h"
+#include "fs/coherence/refresh.h"
 #include "tests/sim/client_group.h"
 
 static struct group group, *const g = &group;
@@ -133,6 +134,20 @@ static void a_first_write_reads_its_record_twice(void **state)
 	assert_int_equal(next.owners, 0);
 }
 
+static void a_new_journal_costs_the_next_lock_no_thread(void **state)
+{
+	struct vfs_handle *h;
+
+	(void)state;
+	OK(vfs_create(fs, &g->c, dir, bytes_text("journal"), 0644, VFS_OPEN_WRITE | VFS_OPEN_MAP,
+		      &h, &(struct vfs_attr){0}));
+	OK(refresh_open(fs, h, &(bool){false}));
+	OK(vfs_write(fs, &g->c, h, 0, "x", 1, false));
+	OK(vfs_fsync(fs, &g->c, h));
+	assert_false(refresh_is_due(fs));
+	vfs_release(fs, h);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -140,6 +155,8 @@ int main(void)
 		cmocka_unit_test_setup_teardown(a_lookup_does_not_trust_what_it_expects, set_up,
 						tear_down),
 		cmocka_unit_test_setup_teardown(a_first_write_reads_its_record_twice, set_up,
+						tear_down),
+		cmocka_unit_test_setup_teardown(a_new_journal_costs_the_next_lock_no_thread, set_up,
 						tear_down),
 	};
 
