@@ -45,7 +45,7 @@ enum vs_err serve_save_open_files(struct fs *fs, uint64_t volume, char *why)
 	return explain(
 		fs_save_mounts(fs, volume, culprit), culprit,
 		"does not answer, and may have unsaved stores to a mapped file; try again when "
-		"it is back, or has been away for 30 seconds",
+		"it is back or absent, or use client evict",
 		why);
 }
 

@@ -38,8 +38,8 @@ static enum vs_err check_request(const struct admin_commands *c, const char *opt
 	if (*text) {
 		snprintf(why, ADMIN_WHY_MAX,
 			 "nothing was changed, because %sthese options need a restart of the "
-			 "service "
-			 "or a new mount: %.300s",
+			 "service or a new mount: %.300s (one that is left out returns to its "
+			 "default)",
 			 is_supervised ? ""
 				       : "only a mount with the option supervise can reload, so ",
 			 text);
