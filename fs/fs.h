@@ -94,8 +94,8 @@ struct fs_stats {
 void fs_stats(struct fs *fs, struct fs_stats *out);
 /* The same without `recovered`, for which a client may have to wait. */
 void fs_local_stats(struct fs *fs, struct fs_stats *out);
-/* Does not block. */
-bool fs_has_unsaved_data(const struct fs *fs);
+/* In a draft or in the queue.  Does not block. */
+bool fs_has_unsaved_data(struct fs *fs);
 
 /* Whether a proposal can expect an answer.  Does not block. */
 bool fs_has_leader(struct fs *fs);

@@ -109,13 +109,20 @@ enum vs_err delegation_flush(struct fs *fs)
 	return delegation_sync(fs, 0);
 }
 
+bool delegation_has_queued(struct fs *fs)
+{
+	struct delegations *all = delegations_of(fs);
+
+	return all && queue_has_changes(all->queue);
+}
+
 void delegation_catch_up(struct fs *fs)
 {
 	struct delegations *all = delegations_of(fs);
 	uint64_t presence;
 	bool is_covered;
 
-	if (!all || !queue_has_changes(all->queue))
+	if (!delegation_has_queued(fs))
 		return;
 	presence = replica_lease_covers(fs->replica, 0).presence;
 	mutex_lock(&all->mutex);

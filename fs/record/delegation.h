@@ -52,6 +52,8 @@ enum vs_err VS_MUST_USE delegation_sync(struct fs *fs, uint64_t id);
 enum vs_err VS_MUST_USE delegation_end_all(struct fs *fs);
 /* Call after a barrier.  Store a queue that has outlasted its delegations: nobody can recall it. */
 void delegation_catch_up(struct fs *fs);
+/* Whether the queue has changes.  Does not block. */
+bool delegation_has_queued(struct fs *fs);
 /* Whether nothing is delegated or queued. */
 bool delegation_is_idle(struct fs *fs);
 /* As queue_refuses_changes. */
