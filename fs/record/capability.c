@@ -445,6 +445,9 @@ enum vs_err capability_recall(struct fs *fs, uint64_t id, uint32_t rights, enum 
 
 		err = recall_from_holder(fs, &w);
 		is_release = !err && w.terms->goal == GOAL_RELEASED;
+		/* Its release may have come before any answer. */
+		if (!err && w.terms->goal != GOAL_ANSWERED)
+			forget_absence(fs, w.held.session);
 		if ((err == VS_ERR_END && w.terms->pardon) ||
 		    (err == VS_ERR_BUSY && w.terms->pardon == PARDON_ALL))
 			err = VS_OK;

@@ -310,6 +310,52 @@ static void a_second_of_waiting_for_a_dead_holder_sends_five_messages(void **sta
 	}
 }
 
+struct absence {
+	struct pair *p;
+	struct vfs_handle *mapped;
+};
+
+static uint8_t ignore_question(void *fs, struct bytes question)
+{
+	(void)fs;
+	(void)question;
+	return 0;
+}
+
+static void *unmap_later(void *arg)
+{
+	const struct absence *a = arg;
+
+	pass_ms(3000);
+	vfs_release(a->p->g.fs[A], a->mapped);
+	return NULL;
+}
+
+/* The waiter may see the release before any answer, as when the holder was suspended. */
+static void a_holder_that_has_released_gets_the_time_of_a_failover_again(void **state)
+{
+	struct pair p = {0};
+	enum vs_err err = VS_OK;
+
+	(void)state;
+	begin(&p.g);
+	p.file = write_file(&p.g, A, OBJECT_ROOT, "f", 1);
+	p.wanting = open_file(&p.g, B, p.file, 0);
+	replica_set_answer(p.g.fs[A]->replica, ignore_question, NULL);
+	for (uint32_t n = 0; n < 2 && !err; n++) {
+		struct absence a = {.p = &p};
+		pthread_t thread;
+
+		OK(use(&p, A, RIGHT_MAP, &a.mapped));
+		assert_int_equal(pthread_create(&thread, NULL, unmap_later, &a), 0);
+		err = use(&p, B, RIGHT_LOCKS, &p.wanting);
+		assert_int_equal(pthread_join(thread, NULL), 0);
+		pass_ms(TIMEOUT_FAILOVER_MS);
+	}
+	mesh_free(p.g.m);
+	OK(err);
+}
+
 static uint32_t questions;
 
 static uint8_t count_question(void *fs, struct bytes question)
@@ -355,6 +401,7 @@ int main(void)
 		cmocka_unit_test(a_running_program),
 		cmocka_unit_test(a_cached_lock),
 		cmocka_unit_test(a_delegation),
+		cmocka_unit_test(a_holder_that_has_released_gets_the_time_of_a_failover_again),
 		cmocka_unit_test(a_second_of_waiting_for_a_dead_holder_sends_five_messages),
 		cmocka_unit_test(a_proposal_that_meets_a_slow_delegation_sends_five_messages),
 	};
