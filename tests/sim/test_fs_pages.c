@@ -328,6 +328,32 @@ static void test_a_lock_beside_a_waiting_fault_brings_the_size(void **state)
 	run_seeds(play_fault_and_lock, CLUSTERS, 20);
 }
 
+/* V23 holds when the fault waits in vain, because the file can no longer be mapped for writing. */
+static void play_fault_and_open(struct world *w)
+{
+	struct fk_file *other = open_as(w->k[1], "file", O_RDWR);
+
+	add_bystander(w, w->k[0], LOADS);
+	for (uint32_t n = 0; n < 10; n++) {
+		struct fk_file *f = open_as(w->k[0], "file", O_RDWR);
+
+		usleep((useconds_t)draw(w, 20000));
+		write_at(w, other, w->size, 9);
+		OK(fk_fsync(other));
+		OK(fk_close(f));
+		f = open_as(w->k[0], "file", O_RDONLY);
+		IS(fk_cached_size(f), w->size);
+		OK(fk_close(f));
+	}
+	OK(fk_close(other));
+}
+
+static void test_an_open_beside_a_waiting_fault_brings_the_size(void **state)
+{
+	(void)state;
+	run_seeds(play_fault_and_open, CLUSTERS, 20);
+}
+
 /* A seek has the inode's lock, so it must not wait for a refresh, even right behind another. */
 static void play_seek_and_growth(struct world *w)
 {
@@ -481,6 +507,7 @@ int main(void)
 		cmocka_unit_test(test_a_waiting_fault_outlasts_a_truncation),
 		cmocka_unit_test(test_a_store_outlasts_the_write_of_its_bytes),
 		cmocka_unit_test(test_a_lock_beside_a_waiting_fault_brings_the_size),
+		cmocka_unit_test(test_an_open_beside_a_waiting_fault_brings_the_size),
 		cmocka_unit_test(test_a_seek_holds_up_no_refresh),
 		cmocka_unit_test(test_a_seek_clears_no_page_of_a_waiting_fault),
 		cmocka_unit_test(test_a_seek_outlasts_a_late_stat),
