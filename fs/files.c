@@ -1,6 +1,7 @@
 /* files: translates between fs/api/files.h and the parts of the file system. */
 #include "fs/api/files.h"
 
+#include "engine/base/clock.h"
 #include "fs/coherence/notify.h"
 #include "fs/coherence/rollcall.h"
 #include "fs/coherence/writers.h"
@@ -54,7 +55,7 @@ void files_leave(struct fs *fs)
 
 uint32_t files_begin_serving(struct fs *fs)
 {
-	return opstats_begin_serving(fs_ops(fs), OPSTATS_S3_REQUEST, opstats_now_ns());
+	return opstats_begin_serving(fs_ops(fs), OPSTATS_S3_REQUEST, clock_mono_ns());
 }
 
 void files_end_serving(struct fs *fs, uint32_t slot)
@@ -69,7 +70,7 @@ struct replica *files_replica(const struct fs *fs)
 
 uint64_t files_mono_ns(void)
 {
-	return opstats_now_ns();
+	return clock_mono_ns();
 }
 
 bool files_has_leader(struct fs *fs)

@@ -1,16 +1,10 @@
 /* What all parts of the tier use: time, events, chunks, and transactions on its state. */
 #include "engine/tier/tier_deferred_int.h"
 
+#include "engine/base/clock.h"
+
 #include <stdarg.h>
 #include <stdio.h>
-
-uint64_t tier_now_ms(void)
-{
-	struct timespec now = {0, 0};
-
-	clock_gettime(CLOCK_MONOTONIC, &now);
-	return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
 
 uint64_t tier_now_ns(struct tier *t)
 {
@@ -330,12 +324,12 @@ static enum vs_err add_length(void *sum, struct chunk_id id, const struct chunk_
 
 uint64_t tier_pending_bytes(struct tier *t, const struct tier_state *st)
 {
-	uint64_t start = tier_now_ms(), sum = 0, took;
+	uint64_t start = clock_mono_ms(), sum = 0, took;
 
 	if (start < t->pending_until_ms || tier_walk_chunks(t, st->next, add_length, &sum) ||
 	    tier_walk_deferred(t, (struct chunk_id){0, 0}, st->next, add_length, &sum))
 		return t->pending_bytes;
-	took = tier_now_ms() - start;
+	took = clock_mono_ms() - start;
 	t->pending_bytes = sum;
 	if (took > RECOUNT_FREE_MS)
 		t->pending_until_ms = start + took * RECOUNT_FACTOR;

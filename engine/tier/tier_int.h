@@ -136,7 +136,6 @@ struct tier {
 
 /* --- tier_base.c --- */
 
-uint64_t tier_now_ms(void);
 uint64_t tier_now_ns(struct tier *t); /* the agreed time */
 /* Start the grace period of a pack that becomes garbage, and return the time to store with it. */
 uint64_t tier_garbage_time(struct tier *t, const struct pack_id *id);

@@ -1,5 +1,6 @@
 #include "fs/coherence/rollcall.h"
 
+#include "engine/base/array.h"
 #include "engine/base/run_clock.h"
 #include "engine/base/timeouts.h"
 #include "engine/object/object_absence.h"
@@ -182,14 +183,8 @@ static enum vs_err add_mount(void *arg, const struct replica_mount *m)
 
 	if (roll->volume && m->volume && m->volume != roll->volume)
 		return VS_OK;
-	if (roll->count == roll->cap) {
-		struct awaited *more = realloc(roll->v, (2 * roll->cap + 8) * sizeof *more);
-
-		if (!more)
-			return VS_ERR_NOMEM;
-		roll->v = more;
-		roll->cap = 2 * roll->cap + 8;
-	}
+	if (!array_reserve(roll->v, roll->cap, roll->count + 1))
+		return VS_ERR_NOMEM;
 	roll->v[roll->count++] = (struct awaited){.session = m->session,
 						  .is_absent = m->is_absent,
 						  .is_confined = m->volume};

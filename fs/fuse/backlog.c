@@ -1,6 +1,7 @@
 #include "fs/fuse/backlog.h"
 
 #include "engine/base/assert.h"
+#include "engine/base/clock.h"
 #include "engine/base/thread.h"
 #include "fs/state/opstats.h"
 
@@ -98,17 +99,17 @@ static bool are_all_read(const struct backlog *b, uint64_t since_ns)
 
 bool backlog_is_done(struct backlog *b, int device, uint64_t id, uint64_t node, uint64_t since_ns)
 {
-	const uint64_t end_ns = opstats_now_ns() + WAIT_NS;
+	const uint64_t end_ns = clock_mono_ns() + WAIT_NS;
 	uint8_t marker[RAWREQ_MARKER_LEN];
 	bool is_done = true;
 
 	for (uint64_t sent_ns = 0; !are_all_read(b, since_ns); usleep(POLL_US)) {
-		if (opstats_now_ns() >= end_ns)
+		if (clock_mono_ns() >= end_ns)
 			return false;
 		/* One at a time is enough, because the kernel wakes the idle readers in turn. */
 		if (b->read_ns < sent_ns)
 			continue;
-		sent_ns = opstats_now_ns();
+		sent_ns = clock_mono_ns();
 		rawreq_marker(sent_ns, node, marker);
 		/* The inode or the connection is gone otherwise, and all write-backs with it. */
 		if (write(device, marker, sizeof marker) < 0)

@@ -30,7 +30,7 @@ void backlog_end_read(struct backlog *b, uint32_t reader, const struct rawreq *r
 void backlog_finish(struct backlog *b, const struct rawreq *raw);
 
 /*
- * Whether all write-backs of file id that were queued before since_ns (opstats_now_ns) are
+ * Whether all write-backs of file id that were queued before since_ns (clock_mono_ns) are
  * finished.  node is one of the file's kernel inodes.  Waits only briefly, and for no write-back.
  */
 bool backlog_is_done(struct backlog *b, int device, uint64_t id, uint64_t node, uint64_t since_ns);

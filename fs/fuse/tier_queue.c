@@ -1,5 +1,6 @@
 #include "fs/fuse/tier_queue.h"
 
+#include "engine/base/clock.h"
 #include "engine/base/thread_pool.h"
 #include "fs/fuse/caller.h"
 #include "fs/fuse/kernel.h"
@@ -67,7 +68,7 @@ static bool attempt(const struct tier_queue_request *r, uint32_t ms)
 
 static uint64_t now_ms(void)
 {
-	return opstats_now_ns() / 1000000;
+	return clock_mono_ns() / 1000000;
 }
 
 static uint32_t age_ms(const struct entry *e)
@@ -191,7 +192,7 @@ static bool enqueue(struct tier_queue *s, const struct tier_queue_request *r)
 
 		*e = (struct entry){.request = *r,
 				    .raw = *fuse_ops_request(),
-				    .since_ns = op.began_ns ? op.began_ns : opstats_now_ns(),
+				    .since_ns = op.began_ns ? op.began_ns : clock_mono_ns(),
 				    .len = len};
 		if (len)
 			e->request.data = memcpy(e->data, r->data, len);

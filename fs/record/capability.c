@@ -1,5 +1,6 @@
 #include "fs/record/capability.h"
 
+#include "engine/base/clock.h"
 #include "engine/base/run_clock.h"
 #include "engine/base/timeouts.h"
 #include "engine/object/object_delegation.h"
@@ -298,7 +299,7 @@ static enum holder_state ask(struct fs *fs, struct waiter *w)
 
 static uint64_t clock_ms(void)
 {
-	return opstats_now_ns() / 1000000;
+	return clock_mono_ns() / 1000000;
 }
 
 void capability_note_change(struct fs *fs, uint64_t id)

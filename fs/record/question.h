@@ -46,7 +46,7 @@ struct lock_probe {
 struct question {
 	enum question_kind kind;
 	uint64_t id, owner;
-	uint64_t queued_ns; /* when the asked mount queued it (opstats_now_ns); not sent */
+	uint64_t queued_ns; /* when the asked mount queued it (clock_mono_ns); not sent */
 	struct lock_probe probe;
 };
 

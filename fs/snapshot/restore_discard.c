@@ -1,4 +1,5 @@
 /* Removing the staging directory of a restore, with the unfinished copy if there is one. */
+#include "engine/base/array.h"
 #include "fs/ops/ops.h"
 #include "fs/snapshot/restore_int.h"
 
@@ -57,14 +58,8 @@ static enum vs_err push(struct ancestors *a, uint64_t id)
 {
 	if (a->count && a->id[a->count / 2] == id)
 		return VS_ERR_BUSY;
-	if (a->count == a->cap) {
-		uint64_t *more = realloc(a->id, (2 * a->cap + 16) * sizeof *more);
-
-		if (!more)
-			return VS_ERR_NOMEM;
-		a->id = more;
-		a->cap = 2 * a->cap + 16;
-	}
+	if (!array_reserve(a->id, a->cap, a->count + 1))
+		return VS_ERR_NOMEM;
 	a->id[a->count++] = id;
 	return VS_OK;
 }

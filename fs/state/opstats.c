@@ -1,5 +1,6 @@
 #include "fs/state/opstats.h"
 
+#include "engine/base/clock.h"
 #include "engine/store/keys.h"
 
 #include <linux/fuse.h>
@@ -77,17 +78,9 @@ void opstats_fini(struct opstats *s)
 	mutex_fini(&s->lock);
 }
 
-uint64_t opstats_now_ns(void)
-{
-	struct timespec t = {0, 0};
-
-	clock_gettime(CLOCK_MONOTONIC, &t);
-	return (uint64_t)t.tv_sec * NS_PER_S + (uint64_t)t.tv_nsec;
-}
-
 bool opstats_has_passed(void *end_ns)
 {
-	return opstats_now_ns() >= *(const uint64_t *)end_ns;
+	return clock_mono_ns() >= *(const uint64_t *)end_ns;
 }
 
 static bool expired(const struct opstats_slow *e, uint64_t now_ns)

@@ -63,7 +63,7 @@ struct opstats_slow {
 #define OPSTATS_SERVED 256u /* more at a time are not noted */
 
 struct opstats {
-	/* opstats_now_ns when serving began, with the kind in its low byte; 0: the slot is free. */
+	/* clock_mono_ns when serving began, with the kind in its low byte; 0: the slot is free. */
 	struct {
 		_Atomic uint64_t began;
 		uint8_t padding[56]; /* each thread keeps its cache line */
@@ -79,7 +79,6 @@ struct opstats {
 void opstats_init(struct opstats *s);
 void opstats_fini(struct opstats *s);
 
-uint64_t opstats_now_ns(void);
 /* For struct vs_cancel: whether that clock has reached the uint64_t at end_ns. */
 bool opstats_has_passed(void *end_ns);
 /* op ended at now_ns. */

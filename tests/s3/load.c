@@ -10,6 +10,7 @@
  */
 #include "engine/base/assert.h"
 #include "engine/base/checksum.h"
+#include "engine/base/clock.h"
 #include "fs/state/opstats.h"
 #include "tools/s3/client/s3_int.h"
 
@@ -98,7 +99,7 @@ static void request(CURL *curl, unsigned connection, uint64_t n)
 	curl_easy_setopt(curl, CURLOPT_WRITEDATA, &received);
 	if (!gets) /* a server may store equal blocks once */
 		for (uint64_t at = 0; at + 16 <= run.bytes; at += 4096)
-			put_le64(run.data + connection * run.bytes + at, opstats_now_ns() + at);
+			put_le64(run.data + connection * run.bytes + at, clock_mono_ns() + at);
 	if (curl_easy_perform(curl) || curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status) ||
 	    status != 200 || (gets && !run.lists && received != run.bytes)) {
 		fprintf(stderr, "s3-load: %s %s: status %ld\n", run.method, url, status);
@@ -128,7 +129,7 @@ static void *connection_main(void *arg)
 		curl_easy_setopt(curl, CURLOPT_POSTFIELDS, run.data + connection * run.bytes);
 		curl_easy_setopt(curl, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)run.bytes);
 	}
-	for (uint64_t n = 0; n < run.keys || opstats_now_ns() < run.end_ns; n++)
+	for (uint64_t n = 0; n < run.keys || clock_mono_ns() < run.end_ns; n++)
 		request(curl, connection, n);
 	curl_easy_cleanup(curl);
 	return NULL;
@@ -157,12 +158,12 @@ int main(int argc, char **argv)
 	vs_assert(run.data && !curl_global_init(CURL_GLOBAL_DEFAULT));
 	for (uint64_t at = 0; at < connections * run.bytes; at += 8)
 		put_le64(run.data + at, state = checksum_xxh3(&state, sizeof state));
-	start_ns = opstats_now_ns();
+	start_ns = clock_mono_ns();
 	run.end_ns = start_ns + strtoull(argv[6], NULL, 10) * 1000000000;
 	for (uintptr_t n = 0; n < connections; n++)
 		vs_assert(!pthread_create(&threads[n], NULL, connection_main, (void *)n));
 	for (unsigned long n = 0; n < connections; n++)
 		pthread_join(threads[n], NULL);
-	printf("%.2f\n", (double)run.requests * 1e9 / (double)(opstats_now_ns() - start_ns));
+	printf("%.2f\n", (double)run.requests * 1e9 / (double)(clock_mono_ns() - start_ns));
 	return 0;
 }

@@ -1,4 +1,5 @@
 /* test_fs_backlog: V27, with a pipe in place of /dev/fuse. */
+#include "engine/base/clock.h"
 #include "fs/fuse/backlog.h"
 #include "fs/state/opstats.h"
 
@@ -23,7 +24,7 @@ static int set_up(void **state)
 {
 	(void)state;
 	backlog = backlog_new();
-	asked_ns = opstats_now_ns();
+	asked_ns = clock_mono_ns();
 	return !backlog || pipe2(device, O_NONBLOCK);
 }
 
@@ -99,7 +100,7 @@ static void an_earlier_marker_does_not_count(void **state)
 	(void)state;
 	pass_marker();
 	assert_true(is_done());
-	asked_ns = opstats_now_ns();
+	asked_ns = clock_mono_ns();
 	assert_false(is_done());
 }
 

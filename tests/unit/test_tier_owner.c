@@ -1,6 +1,8 @@
 /* Which store may delete packs, and which bucket it may write to. */
 #include "tests/unit/test_tier_util.h"
 
+#include "engine/base/clock.h"
+
 static void a_copied_store_deletes_nothing(void **state)
 {
 	char marker[PACK_NAME_MAX];
@@ -369,7 +371,8 @@ static void a_hanging_bucket_stops_a_follower_until_writers_wait(void **state)
 	store_set_leader(a.store, false);
 	a.tier->config.timeout_ms = timeout_ms;
 	bucket.fault = OBJSTORE_SLOW;
-	for (uint64_t end = tier_now_ms() + timeout_ms; tier_now_ms() < end; tier_sleep(a.tier, 10))
+	for (uint64_t end = clock_mono_ms() + timeout_ms; clock_mono_ms() < end;
+	     tier_sleep(a.tier, 10))
 		unasked += trim(&a);
 	while (!evicted && tier_wait_for_space(a.tier, true))
 		evicted = trim(&a);

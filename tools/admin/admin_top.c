@@ -1,5 +1,6 @@
 /* veristore-admin top: live rates and latencies, by kind of operation, volume, client and key. */
 #include "consensus/service/activity_table.h"
+#include "engine/base/clock.h"
 #include "tools/admin/admin_ops.h"
 #include "tools/admin/admin_options.h"
 #include "tools/common/human.h"
@@ -92,7 +93,7 @@ static enum admin_exit take(struct admin_client *c, struct sample *out)
 	const enum admin_exit rc = admin_ops_get(c, &ops);
 
 	sample_clear(out);
-	out->at_ns = opstats_now_ns();
+	out->at_ns = clock_mono_ns();
 	if (rc)
 		return rc;
 	if (admin_number(&ops, "has_activity"))

@@ -1,6 +1,7 @@
 #include "tools/control/admin_commands.h"
 
 #include "consensus/cluster/cluster_revocation.h"
+#include "engine/base/clock.h"
 #include "engine/store/store_files.h"
 #include "fs/fuse/mount.h"
 #include "fs/snapshot/restore.h"
@@ -39,14 +40,14 @@ struct paced {
 
 static struct paced paced_begin(struct store *s, const struct vs_progress *progress)
 {
-	return (struct paced){progress, s, work_pace_begin(store_last_index(s), opstats_now_ns())};
+	return (struct paced){progress, s, work_pace_begin(store_last_index(s), clock_mono_ns())};
 }
 
 static bool paced_step(void *arg, uint64_t done, uint64_t total)
 {
 	struct paced *p = arg;
 	const uint64_t rest_ns =
-		work_pace_rest_ns(&p->pace, store_last_index(p->store), opstats_now_ns());
+		work_pace_rest_ns(&p->pace, store_last_index(p->store), clock_mono_ns());
 
 	if (rest_ns)
 		nanosleep(&(struct timespec){0, (long)rest_ns}, NULL);
@@ -179,7 +180,7 @@ enum vs_err admin_commands_await_state(void *arg, enum admin_needs needs, bool *
 {
 	const struct admin_commands *c = arg;
 	struct node *n = replica_node(c->replica);
-	const uint64_t start_ns = opstats_now_ns();
+	const uint64_t start_ns = clock_mono_ns();
 	enum vs_err err;
 
 	if (!n || needs == ADMIN_NO_STATE)
@@ -193,7 +194,7 @@ enum vs_err admin_commands_await_state(void *arg, enum admin_needs needs, bool *
 			return serve_await_queues(c->replica);
 		/* Only a node that is closing its store gives up well before the timeout. */
 		if (err != VS_ERR_NO_QUORUM ||
-		    opstats_now_ns() - start_ns >= c->config->cluster.timeout_s * NS_PER_S / 2)
+		    clock_mono_ns() - start_ns >= c->config->cluster.timeout_s * NS_PER_S / 2)
 			return err;
 	}
 	snprintf(why, ADMIN_WHY_MAX,

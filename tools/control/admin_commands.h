@@ -59,7 +59,7 @@ struct admin_commands {
 	struct client *client;
 	const struct channel_dialer *dialer;
 	struct client_watch *watch;
-	uint64_t started_ns; /* opstats_now_ns */
+	uint64_t started_ns; /* clock_mono_ns */
 };
 
 /* The await_state of a server with vs_admin_commands. */

@@ -1,6 +1,7 @@
 #include "tools/control/client_report.h"
 
 #include "consensus/net/channel_tcp.h"
+#include "engine/base/clock.h"
 #include "tools/control/restart_check.h"
 #include "tools/health/client_watch.h"
 
@@ -41,7 +42,7 @@ void client_report_collect(const struct admin_commands *c, bool with_names,
 	fs_local_stats(c->fs, &out->fs);
 	channel_tcp_dialer_tls_status(c->dialer, &out->tls);
 	out->now_s = (uint64_t)time(NULL);
-	out->uptime_s = (opstats_now_ns() - c->started_ns) / 1000000000;
+	out->uptime_s = (clock_mono_ns() - c->started_ns) / 1000000000;
 	health_assess_client(
 		&(struct health_client_facts){.client = &out->client,
 					      .tls = &out->tls,

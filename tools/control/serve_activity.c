@@ -2,6 +2,7 @@
 
 #include "consensus/cluster/cluster_activity.h"
 #include "consensus/service/activity.h"
+#include "engine/base/clock.h"
 #include "tools/config/config.h"
 #include "tools/control/metrics.h"
 #include "tools/control/wire/json.h"
@@ -19,7 +20,7 @@ static bool tend(const struct admin_commands *c)
 	if (c->config->cluster.node)
 		snprintf(name, sizeof name, "(node %u)", c->config->cluster.node);
 	return activity_tend(c->activity, store_keyspace(c->store), &fs_ops(c->fs)->meter, name,
-			     opstats_now_ns() / 1000000000);
+			     clock_mono_ns() / 1000000000);
 }
 
 uint32_t serve_activity_step(void *commands, bool timed_out)

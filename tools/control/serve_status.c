@@ -2,6 +2,7 @@
 
 #include "consensus/cluster/cluster_revocation.h"
 #include "consensus/service/session.h"
+#include "engine/base/clock.h"
 #include "engine/base/lack.h"
 #include "engine/store/snapshot_catalog.h"
 #include "engine/store/store_files.h"
@@ -366,7 +367,7 @@ static void put_growth(const struct admin_commands *c, struct writer *w)
 static void put_slowest(struct fs *fs, struct writer *w)
 {
 	struct opstats_slow slow[OPSTATS_SLOW];
-	uint64_t now = opstats_now_ns();
+	uint64_t now = clock_mono_ns();
 	unsigned count = opstats_slowest(fs_ops(fs), now, slow);
 
 	for (unsigned i = 0; i < count; i++) {

@@ -1,6 +1,7 @@
 #include "tools/control/serve_volume.h"
 
 #include "consensus/cluster/cluster.h"
+#include "engine/base/clock.h"
 #include "engine/object/object_recover.h"
 #include "engine/object/object_versions.h"
 #include "engine/volume/volume.h"
@@ -442,7 +443,7 @@ static enum vs_err require_unused(const struct command *m, uint64_t volume)
 {
 	char path[FS_PATH_TEXT_MAX], mount[REPLICA_MOUNT_NAME_MAX] = "",
 				     reason[FS_PATH_TEXT_MAX + 64];
-	const uint64_t end_ns = opstats_now_ns() + USE_WAIT_MS * UINT64_C(1000000);
+	const uint64_t end_ns = clock_mono_ns() + USE_WAIT_MS * UINT64_C(1000000);
 	uint64_t file;
 	enum vs_err err;
 
@@ -450,7 +451,7 @@ static enum vs_err require_unused(const struct command *m, uint64_t volume)
 		err = volume_find_use(m->c->fs, volume, &file);
 		if (!err && !file)
 			err = fs_find_volume_user(m->c->fs, volume, mount);
-		if ((err ? err != VS_ERR_LOCKED : !file) || opstats_now_ns() >= end_ns)
+		if ((err ? err != VS_ERR_LOCKED : !file) || clock_mono_ns() >= end_ns)
 			break;
 	}
 	if (!err && file) {

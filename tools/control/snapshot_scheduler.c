@@ -1,5 +1,6 @@
 #include "tools/control/snapshot_scheduler.h"
 
+#include "engine/base/clock.h"
 #include "engine/snapshot/snapshots.h"
 #include "engine/store/volume_record.h"
 #include "fs/state/opstats.h"
@@ -56,13 +57,13 @@ static enum vs_err attend_volume(void *arg, struct bytes key, struct bytes value
 	struct tick *t = arg;
 	struct snapshot_scheduler *s = t->s;
 	struct snapshot_duties duties = {.is_missing = false};
-	const uint64_t began_ns = opstats_now_ns();
+	const uint64_t began_ns = clock_mono_ns();
 	struct volume v;
 	enum vs_err err = VS_OK;
 
 	s->next_volume = key_id(key);
 	t->is_unfinished =
-		t->idle == IDLE_VOLUMES_MAX || opstats_now_ns() - t->began_ns > TICK_NS_MAX;
+		t->idle == IDLE_VOLUMES_MAX || clock_mono_ns() - t->began_ns > TICK_NS_MAX;
 	if (t->is_unfinished)
 		return VS_ERR_END;
 	if (!volume_decode(key_id(key), value, &v) && v.state == VOLUME_READY)
@@ -72,7 +73,7 @@ static enum vs_err attend_volume(void *arg, struct bytes key, struct bytes value
 				     : VS_OK,
 			     &duties);
 	if (err == VS_ERR_DQUOT)
-		s->rest_ns += REST * (opstats_now_ns() - began_ns);
+		s->rest_ns += REST * (clock_mono_ns() - began_ns);
 	t->idle += err || !t->acts || (!duties.is_missing && !duties.has_expired);
 	if (!err || err == VS_ERR_STALE || s->round_err)
 		return VS_OK;
@@ -91,7 +92,7 @@ static void attend_volumes(struct tick *t)
 
 	key_kind(&prefix, KEY_VOLUME);
 	key_u64(&first, KEY_VOLUME, s->next_volume);
-	t->began_ns = opstats_now_ns();
+	t->began_ns = clock_mono_ns();
 	if (t->began_ns < s->next_round_ns)
 		return;
 	if (store_walk(replica_store(t->replica), NULL, &prefix, &first, attend_volume, t) ||
@@ -100,7 +101,7 @@ static void attend_volumes(struct tick *t)
 	s->volume_err = s->round_err;
 	s->round_err = VS_OK;
 	s->next_volume = 0;
-	s->next_round_ns = opstats_now_ns() + s->rest_ns;
+	s->next_round_ns = clock_mono_ns() + s->rest_ns;
 	s->rest_ns = 0;
 }
 

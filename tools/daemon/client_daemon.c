@@ -1,6 +1,7 @@
 #include "tools/daemon/client_daemon.h"
 
 #include "consensus/net/channel_tcp.h"
+#include "engine/base/clock.h"
 #include "engine/base/env_posix.h"
 #include "engine/base/worker.h"
 #include "fs/coherence/lock_root.h"
@@ -235,7 +236,7 @@ static bool start_admin(struct client_daemon *d)
 					      .mountpoint = p->place.path,
 					      .given = &p->given,
 					      .config = &p->config,
-					      .started_ns = opstats_now_ns(),
+					      .started_ns = clock_mono_ns(),
 					      .read_only = p->config.read_only};
 	http_attach(d->http, &d->commands);
 	if (worker_start(&d->resolver, restart_lookup_step, &d->commands) ||

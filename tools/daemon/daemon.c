@@ -3,6 +3,7 @@
 #include "consensus/cluster/datadir.h"
 #include "consensus/service/activity.h"
 #include "engine/base/assert.h"
+#include "engine/base/clock.h"
 #include "engine/base/env_overlay.h"
 #include "engine/base/env_posix.h"
 #include "engine/base/worker.h"
@@ -555,7 +556,7 @@ static bool open_replica(struct daemon *d)
 				    .users = {drain, pause_users, reopened, resume_users}};
 	enum vs_err err;
 
-	d->activity = activity_new(opstats_now_ns());
+	d->activity = activity_new(clock_mono_ns());
 	if (!d->activity)
 		return replica_unusable(d, VS_ERR_NOMEM);
 	tiering_config(d->config, d->keys, &tc);

@@ -2,6 +2,7 @@
 
 #include "consensus/net/socket.h"
 #include "engine/base/assert.h"
+#include "engine/base/clock.h"
 #include "engine/base/thread.h"
 #include "tools/common/logfile.h"
 #include "tools/control/serve_status.h"
@@ -152,7 +153,7 @@ static void on_connection(void *arg, struct MHD_Connection *connection, void **c
 			slot = &s->clients[i];
 	if (slot->connection)
 		disconnect(slot);
-	*slot = (struct client){connection, opstats_now_ns()};
+	*slot = (struct client){connection, clock_mono_ns()};
 	*context = slot;
 }
 
@@ -189,7 +190,7 @@ static void *run(void *arg)
 		if (MHD_run_wait(s->daemon, POLL_MS) != MHD_YES)
 			usleep(POLL_MS * 1000);
 		for (struct client *c = s->clients; c < s->clients + CONNECTIONS_MAX; c++)
-			if (c->connection && opstats_now_ns() - c->accepted_ns > CONNECTION_NS)
+			if (c->connection && clock_mono_ns() - c->accepted_ns > CONNECTION_NS)
 				disconnect(c);
 	}
 	return NULL;

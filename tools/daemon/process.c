@@ -1,6 +1,7 @@
 #include "tools/daemon/process.h"
 
 #include "engine/base/assert.h"
+#include "engine/base/clock.h"
 #include "engine/base/lack.h"
 #include "fs/fuse/held_lock.h"
 #include "tools/common/advice.h"
@@ -285,7 +286,7 @@ static void record_lacks(const struct process *p)
 static void await_lock_users(const struct process *p)
 {
 	const struct timespec period = {.tv_nsec = LOCK_POLL_NS};
-	const uint64_t end_ns = opstats_now_ns() + LOCK_GRACE_NS;
+	const uint64_t end_ns = clock_mono_ns() + LOCK_GRACE_NS;
 	const sigset_t set = ending_signals();
 	struct lock_user user;
 
@@ -296,7 +297,7 @@ static void await_lock_users(const struct process *p)
 		user.pid, user.id);
 	do
 		(void)sigtimedwait(&set, NULL, &period);
-	while (!p->ending && opstats_now_ns() < end_ns &&
+	while (!p->ending && clock_mono_ns() < end_ns &&
 	       held_lock_find(p->fs, mount_minor(p->mount), 0, &user));
 }
 

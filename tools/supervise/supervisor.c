@@ -1,5 +1,6 @@
 #include "tools/supervise/supervisor.h"
 
+#include "engine/base/clock.h"
 #include "fs/fuse/watchdog.h"
 #include "fs/state/opstats.h"
 #include "tools/common/logfile.h"
@@ -129,7 +130,7 @@ static _Noreturn void execute(const struct supervisor *s, bool installed, const 
 
 static void note_serving(struct supervisor *s, int device, int program)
 {
-	s->serving_ns = opstats_now_ns();
+	s->serving_ns = clock_mono_ns();
 	close_if_open(&s->program);
 	s->program = program;
 	if (s->device >= 0) {
@@ -215,7 +216,7 @@ static void reap_earlier(const struct supervisor *s)
 
 static bool is_overdue(const struct supervisor *s)
 {
-	return s->waiting_ns && !s->serving_ns && opstats_now_ns() - s->waiting_ns > TAKE_OVER_NS;
+	return s->waiting_ns && !s->serving_ns && clock_mono_ns() - s->waiting_ns > TAKE_OVER_NS;
 }
 
 /* False: the worker has yet to take over. */
@@ -224,7 +225,7 @@ static bool pass_stop(struct supervisor *s)
 	if (s->serving_ns || s->device < 0)
 		return !kill(s->pid, s->stop_signal);
 	if (!s->waiting_ns)
-		s->waiting_ns = opstats_now_ns();
+		s->waiting_ns = clock_mono_ns();
 	return is_overdue(s) && !kill(s->pid, SIGKILL);
 }
 
@@ -233,7 +234,7 @@ static bool gives_back(const struct supervisor *s)
 {
 	return s->predecessor >= 0 &&
 	       (s->stop_signal ||
-		opstats_now_ns() - s->inherited_ns > SUCCESSION_S * UINT64_C(1000000000));
+		clock_mono_ns() - s->inherited_ns > SUCCESSION_S * UINT64_C(1000000000));
 }
 
 static int await_worker(struct supervisor *s)
@@ -310,7 +311,7 @@ static void note_end(struct supervisor *s, int status)
 		finish(s, EXIT_GAVE_UP);
 	}
 	s->shared->crashes++;
-	if (s->serving_ns && (code == SIGKILL || opstats_now_ns() - s->serving_ns > STABLE_NS))
+	if (s->serving_ns && (code == SIGKILL || clock_mono_ns() - s->serving_ns > STABLE_NS))
 		s->failures = 0;
 	else if (++s->failures == FAILURES_MAX) {
 		snprintf(text, sizeof text,
@@ -466,7 +467,7 @@ void supervisor_take_over(const struct supervisor_config *config, const char *mo
 	s.list = fds.list;
 	s.listener = fds.listener;
 	s.presence = fds.presence;
-	s.inherited_ns = opstats_now_ns();
+	s.inherited_ns = clock_mono_ns();
 	s.shared = supervised_map(s.memory);
 	if (!s.shared)
 		cannot_start(&s, strerror(errno));

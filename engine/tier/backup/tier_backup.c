@@ -3,6 +3,7 @@
  *
  * A store that may be a copy does neither: its backups would hide those of the original (E44).
  */
+#include "engine/base/clock.h"
 #include "engine/tier/tier_backup_int.h"
 #include "engine/tier/tier_deferred_int.h"
 
@@ -446,7 +447,7 @@ static enum vs_err request(struct tier *t, enum backup_request what, uint64_t *n
 /* Wait for a backup with at least that number.  VS_ERR_COND: ask again. */
 static enum vs_err await_backup(struct tier *t, uint64_t number, const struct vs_progress *p)
 {
-	for (uint64_t idle_since_ms = tier_now_ms();;) {
+	for (uint64_t idle_since_ms = clock_mono_ms();;) {
 		const struct catalog_entry *newest;
 		struct tier_state st;
 		struct catalog c;
@@ -456,7 +457,7 @@ static enum vs_err await_backup(struct tier *t, uint64_t number, const struct vs
 		if (err || (newest && newest->number >= number))
 			return err;
 		if (catalog_count(&c, BACKUP_RUNNING) && !bucket_failing(t, NULL))
-			idle_since_ms = tier_now_ms();
+			idle_since_ms = clock_mono_ms();
 		else if (c.next > number && !catalog_count(&c, BACKUP_RUNNING))
 			return c.error ? c.error : VS_ERR_COND;
 		err = tier_state_get(t->store, NULL, &st);

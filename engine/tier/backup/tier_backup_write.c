@@ -2,6 +2,7 @@
  * Writing one metadata backup: enter it in the catalog, pin the state, upload the parts that the
  * newest backup lacks, upload the manifest, and mark it complete.
  */
+#include "engine/base/clock.h"
 #include "engine/repository/backup_writer.h"
 #include "engine/tier/tier_backup_int.h"
 #include "engine/tier/tier_deferred_int.h"
@@ -82,7 +83,7 @@ static enum vs_err add_parts(struct backup *b, const struct store_pin *pin)
 
 	b->writer.salt = tier_random(b->t);
 	for (size_t len = 1; !err && len;) {
-		const uint64_t began_ms = tier_now_ms();
+		const uint64_t began_ms = clock_mono_ms();
 
 		err = transfer_export_part(x, buf, &len);
 		if (!err && len)

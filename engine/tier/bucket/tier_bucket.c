@@ -1,4 +1,5 @@
 /* Requests to the bucket: retries, verification of uploads, and the record of failures. */
+#include "engine/base/clock.h"
 #include "engine/tier/bucket/bucket_reply.h"
 #include "engine/tier/bucket/refusals.h"
 #include "engine/tier/tier_deferred_int.h"
@@ -123,7 +124,7 @@ enum vs_err bucket_note(struct tier *t, enum tier_activity activity, enum vs_err
 	if (t->stop)
 		return err;
 	if (!err && activity == TIER_READING)
-		t->bucket->answered_ms = tier_now_ms();
+		t->bucket->answered_ms = clock_mono_ms();
 	mutex_lock(&t->bucket->mutex);
 	if (!err && activity == TIER_READING && f->count >= OBJSTORE_FAILING_AFTER && f->is_outage)
 		end_outage(t->bucket);
@@ -311,7 +312,7 @@ bool bucket_has_answered(struct tier *t, uint64_t within_ms)
 {
 	const uint64_t answered_ms = t->bucket->answered_ms;
 
-	return answered_ms && tier_now_ms() - answered_ms <= within_ms;
+	return answered_ms && clock_mono_ms() - answered_ms <= within_ms;
 }
 
 static uint64_t progress(const struct tier_bucket *b) REQUIRES(b->mutex)
@@ -323,7 +324,7 @@ static void note_question(struct tier_bucket *b)
 {
 	mutex_lock(&b->mutex);
 	if (!b->asked_ms || b->asked_progress != progress(b))
-		b->asked_ms = tier_now_ms();
+		b->asked_ms = clock_mono_ms();
 	b->asked_progress = progress(b);
 	mutex_unlock(&b->mutex);
 }
@@ -337,7 +338,8 @@ bool bucket_is_silent(struct tier *t)
 	mutex_lock(&b->mutex);
 	moved = b->asked_progress != progress(b);
 	mutex_unlock(&b->mutex);
-	return asked_ms && !moved && tier_now_ms() - asked_ms >= SLOW_MS + t->config.timeout_ms / 2;
+	return asked_ms && !moved &&
+	       clock_mono_ms() - asked_ms >= SLOW_MS + t->config.timeout_ms / 2;
 }
 
 static enum vs_err parse_pack(struct tier *t, const char *name, struct pack_id *out)
@@ -463,7 +465,7 @@ bool tier_has_waited_too_long(struct tier *t, uint64_t since_ms)
 	const bool failing =
 		bucket_failing(t, NULL) || bucket_wastes_uploads(t, why) || leader_failure(t);
 
-	return tier_now_ms() - since_ms > (uint64_t)t->config.timeout_ms * (failing ? 1 : 20);
+	return clock_mono_ms() - since_ms > (uint64_t)t->config.timeout_ms * (failing ? 1 : 20);
 }
 
 uint32_t bucket_backoff_ms(struct tier *t, uint32_t failures)
@@ -658,7 +660,7 @@ enum vs_err bucket_put(struct tier *t, const char *name, struct bytes data)
 enum vs_err bucket_offer(struct tier *t, const char *name, struct bytes data,
 			 struct bucket_offer *offer)
 {
-	uint64_t since_ms = tier_now_ms();
+	uint64_t since_ms = clock_mono_ms();
 	char *why = offer->why;
 	struct client c;
 	uint32_t attempts = 0;
@@ -674,9 +676,9 @@ enum vs_err bucket_offer(struct tier *t, const char *name, struct bytes data,
 		if (!offer->rejected || !offer->suspect)
 			(void)bucket_note(t, TIER_WRITING, err, why);
 		if (!attempts && !offer->suspect)
-			since_ms = tier_now_ms();
+			since_ms = clock_mono_ms();
 		if (offer->rejected &&
-		    tier_now_ms() - since_ms >= SLOW_MS + t->config.timeout_ms / 2)
+		    clock_mono_ms() - since_ms >= SLOW_MS + t->config.timeout_ms / 2)
 			break;
 	} while (retry(t, err, &attempts));
 	if (offer->rejected && offer->suspect)
@@ -719,7 +721,7 @@ static enum vs_err get_after_listing(struct tier *t, struct objstore *o, struct 
 enum vs_err bucket_get_object(struct tier *t, const char *name, uint32_t off, void *buf,
 			      uint32_t len)
 {
-	const uint64_t slow_ms = tier_now_ms() + SLOW_MS + t->config.timeout_ms / 2;
+	const uint64_t slow_ms = clock_mono_ms() + SLOW_MS + t->config.timeout_ms / 2;
 	struct refusal r = request_for(name, off, len);
 	struct client c;
 	uint32_t attempts = 0;
@@ -731,7 +733,7 @@ enum vs_err bucket_get_object(struct tier *t, const char *name, uint32_t off, vo
 		err = get_once(t, c.objstore, &r, buf);
 	while (err != VS_ERR_TIER_REFUSED &&
 	       retry(t, bucket_note(t, TIER_READING, err, r.why), &attempts) &&
-	       tier_now_ms() < slow_ms);
+	       clock_mono_ms() < slow_ms);
 	if (err == VS_ERR_TIER_DOWN && !t->stop)
 		err = get_after_listing(t, c.objstore, &r, buf, attempts < ATTEMPTS);
 	/* Whether the whole bucket refuses, the next probe will show. */

@@ -6,6 +6,7 @@
  * follower that alone has not reached the bucket for half the timeout does, so that it holds up no
  * writers, but not for a pack on the list of faults.
  */
+#include "engine/base/clock.h"
 #include "engine/tier/bucket/lookups.h"
 #include "engine/tier/tier_deferred_int.h"
 
@@ -139,7 +140,7 @@ bool tier_stalled(struct tier *t)
 {
 	uint64_t since = t->cache->waiting_ms;
 
-	return since && tier_now_ms() - since >= t->config.timeout_ms;
+	return since && clock_mono_ms() - since >= t->config.timeout_ms;
 }
 
 /* Work that will free space goes on, so writers keep waiting for it. */
@@ -150,7 +151,7 @@ static void note_progress(struct tier *t)
 
 void tier_cache_excuse(struct tier *t, uint64_t began_ms)
 {
-	const uint64_t now_ms = tier_now_ms();
+	const uint64_t now_ms = clock_mono_ms();
 	uint64_t since_ms = t->cache->waiting_ms;
 	const uint64_t from_ms = began_ms > since_ms ? began_ms : since_ms;
 
@@ -166,7 +167,7 @@ void tier_cache_note_pack(struct tier *t, bool has_ended)
 
 enum vs_err tier_cache_watch_uploads(struct tier *t)
 {
-	const uint64_t sent = bucket_upload_progress(t), now_ms = tier_now_ms();
+	const uint64_t sent = bucket_upload_progress(t), now_ms = clock_mono_ms();
 	struct tier_cache *c = t->cache;
 	const bool sending = sent && sent != c->sent;
 	const uint32_t packs_ended = c->packs_ended;
@@ -205,7 +206,7 @@ enum vs_err tier_cache_announce_writers(struct tier *t)
 	if (!t->group.members || !since_ms || waited_ms < since_ms + t->config.timeout_ms / 4 ||
 	    waited_ms < c->demand_due_ms)
 		return VS_OK;
-	c->demand_due_ms = tier_now_ms() + DEMAND_MS;
+	c->demand_due_ms = clock_mono_ms() + DEMAND_MS;
 	txn_init(&txn);
 	tier_number_put(&txn, TIER_DEMAND, 0, tier_random(t));
 	return tier_commit(t, &txn, NULL, NULL);
@@ -215,7 +216,7 @@ bool tier_wait_for_space(void *tier, bool for_data)
 {
 	struct tier *t = tier;
 	struct tier_cache *c = t->cache;
-	const uint64_t now_ms = tier_now_ms();
+	const uint64_t now_ms = clock_mono_ms();
 	uint64_t since_ms = c->waiting_ms;
 
 	if (t->config.passive || !store_tier_active(t->store, NULL))
@@ -276,7 +277,7 @@ struct proof {
 
 static bool is_out(const struct tier *t)
 {
-	return tier_now_ms() < t->cache->outage_until_ms;
+	return clock_mono_ms() < t->cache->outage_until_ms;
 }
 
 /*
@@ -341,7 +342,7 @@ static bool has_failed_for_long(struct tier *t, uint64_t asked_ms)
 	if (!c->failing_ms || counters.downloaded_bytes != c->downloaded)
 		c->failing_ms = asked_ms;
 	c->downloaded = counters.downloaded_bytes;
-	return tier_now_ms() - c->failing_ms >= t->config.timeout_ms / 2;
+	return clock_mono_ms() - c->failing_ms >= t->config.timeout_ms / 2;
 }
 
 static bool returns_other_pack(const struct proof *p, const struct pack_id *id,
@@ -367,7 +368,7 @@ static enum vs_err prove(struct proof *p, const struct pack_id *id, const char *
 {
 	struct tier *t = p->t;
 	const uint32_t patience_ms = t->config.timeout_ms / PATIENCE_DIVISOR;
-	const uint64_t asked_ms = tier_now_ms();
+	const uint64_t asked_ms = clock_mono_ms();
 	enum vs_err err;
 
 	if (!p->pinned && awaits_slow(t->cache, id))
@@ -383,7 +384,7 @@ static enum vs_err prove(struct proof *p, const struct pack_id *id, const char *
 		p->late =
 			!has_failed_for_long(t, asked_ms) || returns_other_pack(p, id, patience_ms);
 		if (!p->late)
-			t->cache->outage_until_ms = tier_now_ms() + REST_MS;
+			t->cache->outage_until_ms = clock_mono_ms() + REST_MS;
 		return err;
 	}
 	t->cache->failing_ms = 0;
@@ -559,7 +560,7 @@ static enum vs_err evict_newest(struct proof *p, uint64_t *evicted)
 
 static bool is_recent(uint64_t ms)
 {
-	return ms && tier_now_ms() - ms < REST_MS;
+	return ms && clock_mono_ms() - ms < REST_MS;
 }
 
 bool tier_has_waiting_writers(const struct tier *t)
@@ -576,7 +577,7 @@ static enum vs_err watch_demand(struct tier *t)
 	if (err)
 		return err;
 	if (c->knows_demand && demand != c->demand)
-		c->demand_ms = tier_now_ms();
+		c->demand_ms = clock_mono_ms();
 	c->knows_demand = true;
 	c->demand = demand;
 	return VS_OK;
@@ -593,7 +594,7 @@ static enum vs_err evict(struct tier *t, const struct tier_state *st,
 	struct proof proof = {.t = t, .tier = st->id, .next = st->next};
 	enum vs_err err;
 
-	if (!urgent && tier_now_ms() < t->cache->refused_until_ms)
+	if (!urgent && clock_mono_ms() < t->cache->refused_until_ms)
 		return VS_OK;
 	collect_slow(&proof);
 	err = evict_oldest(&proof, st, wanted, evicted);
@@ -608,7 +609,7 @@ static enum vs_err evict(struct tier *t, const struct tier_state *st,
 	    !is_out(t))
 		err = evict_newest(&proof, evicted);
 	if (proof.failures && !proof.late && *evicted < wanted)
-		t->cache->refused_until_ms = tier_now_ms() + REST_MS;
+		t->cache->refused_until_ms = clock_mono_ms() + REST_MS;
 	proof.waived = writers_wait && is_out(t) && t->store->follows && !bucket_fails_leader(t) &&
 		       !st->missing && !proof.lost &&
 		       space->live_bytes > tier_pending_bytes(t, st) + space->lacking_bytes;
@@ -657,10 +658,10 @@ static enum vs_err trim(struct tier *t, const struct tier_state *st, bool *more)
 	t->cache->newest_segment = position.next_segment_id;
 	if (chunk_id_cmp(t->cache->seen_next, st->next)) {
 		t->cache->waiting_ms = t->cache->futile_until_ms = 0;
-		t->cache->announce_ms = tier_now_ms() + t->config.timeout_ms / 4;
+		t->cache->announce_ms = clock_mono_ms() + t->config.timeout_ms / 4;
 	}
 	t->cache->seen_next = st->next;
-	if (tier_now_ms() < t->cache->futile_until_ms)
+	if (clock_mono_ms() < t->cache->futile_until_ms)
 		return VS_OK;
 	err = store_space(t->store, &space);
 	if (err)
@@ -669,10 +670,10 @@ static enum vs_err trim(struct tier *t, const struct tier_state *st, bool *more)
 	wanted = excess(t, st, &space);
 	if (wanted)
 		err = evict(t, st, &space, wanted, &evicted);
-	if (evicted || (!wanted && tier_now_ms() - waited_ms > t->config.timeout_ms / 2))
+	if (evicted || (!wanted && clock_mono_ms() - waited_ms > t->config.timeout_ms / 2))
 		t->cache->waiting_ms = 0;
 	if (wanted && !evicted)
-		t->cache->futile_until_ms = tier_now_ms() + FUTILE_MS;
+		t->cache->futile_until_ms = clock_mono_ms() + FUTILE_MS;
 	*more = evicted > 0;
 	if (err || !evicted)
 		return err;

@@ -9,6 +9,7 @@
  * A small read that does not continue another gets only a window around it.  A range or window
  * goes to the local disk only after a user has read from it, and only if it has whole chunks.
  */
+#include "engine/base/clock.h"
 #include "engine/base/thread_pool.h"
 #include "engine/tier/pack/pack_trailer.h"
 #include "engine/tier/tier_int.h"
@@ -142,7 +143,7 @@ static void load_slot(struct downloads *d, struct slot *s) REQUIRES(d->mutex)
 	mutex_lock(&d->mutex);
 	s->err = err == VS_ERR_NOENT ? VS_ERR_CORRUPT_CHUNK : err;
 	s->state = DONE;
-	s->done_ms = tier_now_ms();
+	s->done_ms = clock_mono_ms();
 }
 
 static void worker_main(void *arg, uint32_t number, void *memory) NO_TSA
@@ -240,7 +241,7 @@ static bool add_worker(struct downloads *d) REQUIRES(d->mutex)
 static struct slot *request(struct downloads *d, const struct pack_range *r, bool window,
 			    struct demand demand) REQUIRES(d->mutex)
 {
-	const uint64_t now_ms = tier_now_ms();
+	const uint64_t now_ms = clock_mono_ms();
 	struct slot *oldest = NULL;
 
 	for (struct slot *s = d->slot; s < d->slot + d->slots; s++) {
@@ -336,13 +337,13 @@ static enum vs_err await(struct downloads *d, struct deadline *deadline) REQUIRE
 	bool interrupted;
 
 	if (progress != deadline->progress && !deadline->fixed)
-		deadline->at_ms = tier_now_ms() + d->t->config.timeout_ms;
+		deadline->at_ms = clock_mono_ms() + d->t->config.timeout_ms;
 	deadline->progress = progress;
 	if (d->t->stop)
 		return VS_ERR_TIER_DOWN;
 	if (deadline->nonblocking)
 		return VS_ERR_INTR;
-	if (tier_now_ms() >= deadline->at_ms)
+	if (clock_mono_ms() >= deadline->at_ms)
 		return d->workers.count ? VS_ERR_TIER_DOWN : VS_ERR_NOMEM;
 	if (cond_wait_ms(&d->done, &d->mutex, 5 * TIER_POLL_MS))
 		return VS_OK;
@@ -457,11 +458,11 @@ static enum vs_err read_once(struct tier *t, const struct chunk_request *r,
 /* Refusals can pass too, as when credentials are being replaced.  They come without a delay. */
 static enum vs_err back_off(struct tier *t, uint32_t *refusals, uint64_t deadline_ms)
 {
-	uint64_t until_ms = tier_now_ms() + bucket_backoff_ms(t, ++*refusals);
+	uint64_t until_ms = clock_mono_ms() + bucket_backoff_ms(t, ++*refusals);
 
 	if (until_ms >= deadline_ms)
 		return VS_ERR_TIER_REFUSED;
-	while (tier_now_ms() < until_ms) {
+	while (clock_mono_ms() < until_ms) {
 		if (tier_interrupted(t))
 			return VS_ERR_INTR;
 		if (!tier_sleep(t, TIER_POLL_MS))
@@ -495,7 +496,7 @@ static enum vs_err try_download(struct tier *t, const struct chunk_request *r, u
 	if (!read_once(t, r, &(struct deadline){.nonblocking = true}))
 		return VS_OK;
 	if (nonblock_ms < t->config.timeout_ms ||
-	    t->downloads->gave_up_ms + nonblock_ms < tier_now_ms())
+	    t->downloads->gave_up_ms + nonblock_ms < clock_mono_ms())
 		return VS_ERR_INTR;
 	if (bucket_is_down(t))
 		return VS_ERR_TIER_DOWN;
@@ -505,7 +506,7 @@ static enum vs_err try_download(struct tier *t, const struct chunk_request *r, u
 static enum vs_err await_download(struct tier *t, const struct chunk_request *r)
 {
 	struct downloads *d = t->downloads;
-	const uint64_t now = tier_now_ms(), timeout_ms = t->config.timeout_ms;
+	const uint64_t now = clock_mono_ms(), timeout_ms = t->config.timeout_ms;
 	const bool repeated = now < d->outage_until_ms && timeout_ms > OUTAGE_WAIT_MS;
 	const bool failed_before = repeated && is_unreadable(t, r);
 	/* A backup or a warming would wait again for each chunk of an archived pack. */
@@ -529,14 +530,14 @@ static enum vs_err await_download(struct tier *t, const struct chunk_request *r)
 		err = back_off(t, &refusals, give_up_ms);
 		/* The last attempt needs time too, or a refusal would end as an outage. */
 		if (!bucket_is_down(t))
-			deadline.at_ms = tier_now_ms() + timeout_ms;
+			deadline.at_ms = clock_mono_ms() + timeout_ms;
 	} while (err == VS_ERR_STALE || (err == VS_ERR_CORRUPT_CHUNK && !mismatches++) ||
-		 (err == VS_ERR_TIER_DOWN && !t->stop && tier_now_ms() < deadline.at_ms));
+		 (err == VS_ERR_TIER_DOWN && !t->stop && clock_mono_ms() < deadline.at_ms));
 	/* The silence of one pack is no outage. */
 	if (err == VS_ERR_TIER_DOWN && !t->stop && is_unreadable(t, r) && !bucket_is_down(t))
 		err = VS_ERR_TIER_REFUSED;
 	if (err == VS_ERR_TIER_DOWN || err == VS_ERR_TIER_REFUSED) {
-		d->gave_up_ms = tier_now_ms();
+		d->gave_up_ms = clock_mono_ms();
 		d->outage_until_ms = d->gave_up_ms + timeout_ms;
 		if (err == VS_ERR_TIER_DOWN && !bucket_failing(t, NULL))
 			(void)bucket_note(t, TIER_READING, VS_ERR_TIMEOUT, "a download timed out");

@@ -1,5 +1,6 @@
 /* The commands flush, warm and evict. */
 #include "engine/base/array.h"
+#include "engine/base/clock.h"
 #include "engine/object/object_versions.h"
 #include "engine/tier/tier_deferred_int.h"
 
@@ -19,7 +20,7 @@ static enum vs_err first_chunk(void *index, struct chunk_id id, const struct chu
 /* Until the leader's next marker, an image of its disk could take the new packs for garbage. */
 static enum vs_err await_marker(struct tier *t, const struct vs_progress *p, uint64_t total)
 {
-	uint64_t start_ms = tier_now_ms(), newest = 0;
+	uint64_t start_ms = clock_mono_ms(), newest = 0;
 	enum vs_err err = tier_number_or_zero(t->store, TIER_NEWEST, 0, &newest);
 
 	while (!err && newest && newest >= t->marked_epoch && !t->store->follows && !t->read_only &&
@@ -36,7 +37,7 @@ static enum vs_err await_marker(struct tier *t, const struct vs_progress *p, uin
 static enum vs_err flush_deferred(struct tier *t, struct chunk_id end, const struct vs_progress *p,
 				  uint64_t total)
 {
-	const uint64_t start_ms = tier_now_ms();
+	const uint64_t start_ms = clock_mono_ms();
 	uint64_t asked = 0, answered = 0;
 	enum vs_err err = tier_check_deferred(t, (struct chunk_id){0, 0}, end);
 
@@ -48,7 +49,7 @@ static enum vs_err flush_deferred(struct tier *t, struct chunk_id end, const str
 	while (!err && answered < asked) {
 		const uint64_t moved_ms = t->progress_ms;
 
-		if (tier_now_ms() - (moved_ms > start_ms ? moved_ms : start_ms) >
+		if (clock_mono_ms() - (moved_ms > start_ms ? moved_ms : start_ms) >
 		    t->config.timeout_ms)
 			break;
 		if (!p->step(p->arg, total, total) || !tier_sleep(t, TIER_POLL_MS))
@@ -81,7 +82,7 @@ enum vs_err tier_flush(struct tier *t, const struct vs_progress *p)
 			return VS_ERR_ROFS;
 		if (first != reached) {
 			reached = first;
-			reached_ms = tier_now_ms();
+			reached_ms = clock_mono_ms();
 		}
 		if (t->progress_ms > reached_ms)
 			reached_ms = t->progress_ms;
@@ -226,11 +227,11 @@ static enum vs_err prove_chunk(struct visit *v, struct chunk_id id)
 	if (err || !pack_range_find(&range, id, &off))
 		return err ? err : VS_ERR_NOENT;
 	proof = &v->proof[range.pack.nonce % PROOF_SLOTS];
-	if (proof->nonce == range.pack.nonce && tier_now_ms() < proof->until_ms)
+	if (proof->nonce == range.pack.nonce && clock_mono_ms() < proof->until_ms)
 		return proof->holds ? VS_OK : VS_ERR_TIER_REFUSED;
 	err = tier_prove_pack(v->t, &range.pack);
 	if (!err || err == VS_ERR_TIER_REFUSED)
-		*proof = (struct tier_proof){range.pack.nonce, tier_now_ms() + PROOF_MS, !err};
+		*proof = (struct tier_proof){range.pack.nonce, clock_mono_ms() + PROOF_MS, !err};
 	return err == VS_ERR_NOENT ? VS_ERR_BUSY : err;
 }
 

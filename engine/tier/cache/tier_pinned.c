@@ -6,6 +6,7 @@
  * after the pin, and the current index drops them with their files, so their ranges are kept here.
  * The packs themselves are not deleted while there is a pin.
  */
+#include "engine/base/clock.h"
 #include "engine/store/chunk/mover.h"
 #include "engine/tier/tier_int.h"
 #include "engine/tier/tier_readers.h"
@@ -146,12 +147,12 @@ void tier_release_pack(struct tier *t, const struct tier_pack *pack)
 enum vs_err tier_read_held(struct tier *t, const struct tier_pack *pack, uint32_t off, void *buf,
 			   uint32_t len)
 {
-	const uint64_t give_up_ms = tier_now_ms() + t->config.timeout_ms;
+	const uint64_t give_up_ms = clock_mono_ms() + t->config.timeout_ms;
 	enum vs_err err;
 
 	do
 		err = tier_read_pack(t, &pack->id, &pack->layout, off, buf, len);
-	while (err == VS_ERR_TIER_DOWN && tier_now_ms() < give_up_ms &&
+	while (err == VS_ERR_TIER_DOWN && clock_mono_ms() < give_up_ms &&
 	       tier_sleep(t, TIER_POLL_MS));
 	return err;
 }

@@ -18,6 +18,7 @@
  * Findings go to the list of faulty packs or to the catalog, where tier_repair.c and the backup
  * step act on them.  The scrub has its own thread, so an object that hangs holds up no other work.
  */
+#include "engine/base/array.h"
 #include "engine/store/chunk/chunk_read.h"
 #include "engine/tier/tier_backup_int.h"
 
@@ -103,15 +104,9 @@ static void add_listed(void *scrub, const char *name, uint64_t len)
 	if (s->lacks_memory || !pack_name_parse(s->st.id, name, &id) ||
 	    (!pack_recorded_bytes(s->t->store, &id, &bytes) && len < bytes))
 		return;
-	if (s->listed_count == s->listed_cap) {
-		uint64_t *more = realloc(s->listed, (2 * s->listed_cap + 1) * sizeof *more);
-
-		s->lacks_memory = !more;
-		if (!more)
-			return;
-		s->listed = more;
-		s->listed_cap = 2 * s->listed_cap + 1;
-	}
+	s->lacks_memory = !array_reserve(s->listed, s->listed_cap, s->listed_count + 1);
+	if (s->lacks_memory)
+		return;
 	s->listed[s->listed_count++] = id.nonce;
 }
 

@@ -1,4 +1,5 @@
 /* Life cycle, background threads and status of the tier. */
+#include "engine/base/clock.h"
 #include "engine/tier/bucket/bucket_reply.h"
 #include "engine/tier/bucket/lookups.h"
 #include "engine/tier/tier_backup_int.h"
@@ -116,13 +117,13 @@ static void probe(struct tier *t, const struct tier_state *st)
 		t->probed_ms = 0;
 	t->probed_epoch = st->epoch;
 	if (t->probed_ms &&
-	    tier_now_ms() - t->probed_ms < (troubled ? PROBE_FAILING_MS : probe_interval_ms(t)))
+	    clock_mono_ms() - t->probed_ms < (troubled ? PROBE_FAILING_MS : probe_interval_ms(t)))
 		return;
 	(void)bucket_note_check(t, BUCKET_CHECK_OWNERS, tier_probe(t, st, &changed), NULL);
 	if (changed)
 		t->collector.unmarked_ns = 0;
 	t->collector.fenced &= !changed;
-	t->probed_ms = tier_now_ms();
+	t->probed_ms = clock_mono_ms();
 }
 
 static enum vs_err lead(struct tier *t, struct tier_state *st, bool *more)
@@ -263,7 +264,7 @@ struct activity {
 
 static uint32_t poll_ms(struct tier *t, struct activity *seen)
 {
-	const uint64_t index = store_last_index(t->store), now_ms = tier_now_ms();
+	const uint64_t index = store_last_index(t->store), now_ms = clock_mono_ms();
 
 	if (!t->attached && !*t->config.address.url && !t->opened_active)
 		return IDLE_MS;
@@ -276,7 +277,7 @@ static void run(struct tier *t, enum vs_err (*step)(struct tier *t, bool *more))
 {
 	enum vs_err reported = VS_OK;
 	uint32_t failures = 0, pause_ms = 0;
-	struct activity seen = {0, tier_now_ms()};
+	struct activity seen = {0, clock_mono_ms()};
 
 	while (tier_sleep(t, pause_ms)) {
 		bool more;
@@ -413,7 +414,7 @@ enum vs_err tier_open(struct store *s, const struct tier_config *config,
 	t->bucket = bucket_new();
 	t->cache = tier_cache_new();
 	t->pinned = tier_pinned_new();
-	t->lookups = lookups_new(look_up, t, tier_now_ms);
+	t->lookups = lookups_new(look_up, t, clock_mono_ms);
 	err = t->lookups && t->pinned && t->faults && t->damage && t->bucket && t->cache
 		      ? downloads_new(t)
 		      : VS_ERR_NOMEM;
@@ -447,8 +448,8 @@ enum vs_err tier_start(struct tier *t)
 	if (t->group.prepare || t->read_only || !is_to_attach(t))
 		return VS_OK;
 	/* So that a new mount reports its tier, or why it has none, at once. */
-	for (uint64_t end_ms = tier_now_ms() + ATTACH_WAIT_MS;
-	     !t->attached && !bucket_failing(t, NULL) && tier_now_ms() < end_ms;)
+	for (uint64_t end_ms = clock_mono_ms() + ATTACH_WAIT_MS;
+	     !t->attached && !bucket_failing(t, NULL) && clock_mono_ms() < end_ms;)
 		(void)tier_sleep(t, 1);
 	return VS_OK;
 }
@@ -591,9 +592,9 @@ void tier_await_proof(struct tier *t)
 
 	if (t->watched || !needs_proof(t))
 		return;
-	atomic_compare_exchange_strong(&t->unproven_ms, &none, tier_now_ms());
+	atomic_compare_exchange_strong(&t->unproven_ms, &none, clock_mono_ms());
 	while (!t->watched && !bucket_is_down(t) &&
-	       tier_now_ms() < t->unproven_ms + PROOF_WAIT_MS && tier_sleep(t, 1))
+	       clock_mono_ms() < t->unproven_ms + PROOF_WAIT_MS && tier_sleep(t, 1))
 		;
 }
 
