@@ -7,7 +7,6 @@
 #include "fs/record/delegation.h"
 #include "fs/record/question.h"
 #include "fs/record/record_int.h"
-#include "fs/state/opstats.h"
 
 /* --- the tables --- */
 
@@ -297,11 +296,6 @@ static enum holder_state ask(struct fs *fs, struct waiter *w)
 
 /* --- waiting --- */
 
-static uint64_t clock_ms(void)
-{
-	return clock_mono_ns() / 1000000;
-}
-
 void capability_note_change(struct fs *fs, uint64_t id)
 {
 	struct recalls *all = &fs->records->recalls;
@@ -343,11 +337,11 @@ static uint64_t time_left_ms(struct fs *fs, struct waiter *w)
 static enum vs_err VS_MUST_USE sleep_until_due(struct fs *fs, struct waiter *w, uint32_t pause_ms)
 {
 	const uint64_t left_ms = time_left_ms(fs, w);
-	uint64_t due_ms = clock_ms() + (pause_ms < left_ms ? pause_ms : left_ms);
+	uint64_t due_ms = clock_mono_ms() + (pause_ms < left_ms ? pause_ms : left_ms);
 	struct recalls *all = &fs->records->recalls;
 	enum vs_err err = VS_OK;
 
-	for (uint64_t now_ms; !err && w->held.rights && (now_ms = clock_ms()) < due_ms;) {
+	for (uint64_t now_ms; !err && w->held.rights && (now_ms = clock_mono_ms()) < due_ms;) {
 		bool has_changed;
 
 		mutex_lock(&all->mutex);
@@ -358,8 +352,8 @@ static enum vs_err VS_MUST_USE sleep_until_due(struct fs *fs, struct waiter *w, 
 		has_changed = w->has_changed;
 		w->is_woken = w->has_changed = false;
 		mutex_unlock(&all->mutex);
-		if (has_changed && clock_ms() + other_pauses_ms[0] < due_ms) {
-			due_ms = clock_ms() + other_pauses_ms[0];
+		if (has_changed && clock_mono_ms() + other_pauses_ms[0] < due_ms) {
+			due_ms = clock_mono_ms() + other_pauses_ms[0];
 			w->pauses = 1;
 		}
 		err = look(fs, w);
@@ -386,8 +380,8 @@ static enum vs_err VS_MUST_USE see_result(struct fs *fs, struct waiter *w)
 	enum vs_err err = VS_OK;
 
 	if (is_first)
-		w->kept_until_ms = clock_ms() + t->keep_ms;
-	is_last = clock_ms() >= w->kept_until_ms;
+		w->kept_until_ms = clock_mono_ms() + t->keep_ms;
+	is_last = clock_mono_ms() >= w->kept_until_ms;
 	if (t->goal != GOAL_ANSWERED && (is_first || is_last) && replica_barrier(fs->replica))
 		return VS_ERR_END;
 	if (t->goal == GOAL_RELEASED)
