@@ -1,16 +1,19 @@
 #!/bin/bash
-# cluster.sh COMMAND [ARG...]: run a command beside a real Kubernetes of one node, as root.
+# cluster.sh COMMAND [ARG...]: run a command beside a real Kubernetes of three nodes, as root.
 #
 # The cluster has its own mount, PID and network namespaces, no route to the outside, and ends with
-# the command.  Pods have their own addresses, and headless Services have names in DNS.  No other
-# Service works, except that of the API.  The default StorageClass has sixteen local volumes.
+# the command.  So has each of node-1, node-2 and node-3 (node.sh), behind a link of its name.  Pods have
+# their own addresses, and headless Services have names in DNS.  No other Service works, except that
+# of the API.  The default StorageClass has eight local volumes on each node.
 #
-# The command gets KUBECONFIG, and KUBE_DIR, which holds the logs and volumes.  There is no registry:
-# `ctr -n k8s.io images import` loads an image, and localhost/busybox:1 exists.
+# The command gets KUBECONFIG, and KUBE_DIR, which holds the logs, the volumes, and each node's
+# process 1 in NODE/pid.  There is no registry: `ctr -n k8s.io images import` on a node loads an image,
+# and localhost/busybox:1 exists.
 set -euo pipefail
 SRC=$(cd "$(dirname "$0")/../.." && pwd)
 PATH=$SRC/build/kubernetes/bin:$PATH:/usr/sbin
-NODE_IP=192.0.2.1 PODS=203.0.113.0/24 SERVICES=198.51.100.0/24 API_IP=198.51.100.1 DNS_IP=198.51.100.10
+ROUTER_IP=192.0.2.1 SERVICES=198.51.100.0/24 API_IP=198.51.100.1
+export DNS_IP=198.51.100.10
 
 if [ -z "${KUBE_DIR:-}" ]; then
 	if [ "$(id -u)" != 0 ]; then
@@ -32,7 +35,7 @@ fi
 servers=()
 start() # PROGRAM ARG...
 {
-	"$@" >"$KUBE_DIR/$1.log" 2>&1 </dev/null &
+	"$@" >"$KUBE_DIR/${LOG:-$1}.log" 2>&1 </dev/null &
 	servers+=($!)
 }
 
@@ -59,57 +62,17 @@ await() # COMMAND...
 
 isolate()
 {
-	local setting dir
 	# A copy of another test's mount would keep its daemon running.
 	awk '$3 ~ /^fuse(\.|$)/ {print $2}' /proc/self/mounts | tac | xargs -r -n1 umount -ilc 2>/dev/null || true
-	mount --make-rshared /
-	# Only the network's sysctls belong to a namespace.  kubelet insists on three of the others.
-	mount --bind -o ro /proc/sys /proc/sys
-	mount --bind /proc/sys/net /proc/sys/net
-	mount -o remount,bind,rw /proc/sys/net
-	for setting in vm/overcommit_memory=1 kernel/panic=10 kernel/panic_on_oops=1; do
-		echo "${setting#*=}" >"sysctl.${setting##*/}"
-		mount --bind "sysctl.${setting##*/}" "/proc/sys/${setting%=*}"
-	done
 	echo "nameserver $DNS_IP" >resolv.conf
 	mount --bind resolv.conf /etc/resolv.conf
-	for dir in /run /var/log /var/lib/kubelet /var/lib/cni; do
-		mkdir -p $dir "root$dir"
-		mount --bind "root$dir" $dir
-	done
-	hostname node
+	mount -t tmpfs tmpfs /run
 	ip link set lo up
-	ip link add eth0 type veth peer name eth1
-	ip link set eth0 up
-	ip link set eth1 up
-	ip address add $NODE_IP/24 dev eth0
-	ip address add $API_IP/32 dev eth0
-	ip address add $DNS_IP/32 dev eth0
-}
-
-# host-local hands out its addresses in turn, so a new pod gets a new one.
-start_containerd()
-{
-	mkdir cni
-	cat >cni/pods.conflist <<-END
-		{"cniVersion": "0.4.0", "name": "pods", "plugins": [{"type": "bridge", "bridge": "pods", "isDefaultGateway": true,
-		 "ipam": {"type": "host-local", "subnet": "$PODS"}}]}
-	END
-	cat >containerd.toml <<-END
-		version = 2
-		root = "$PWD/containerd"
-		disabled_plugins = ["io.containerd.internal.v1.opt"]
-		[plugins."io.containerd.grpc.v1.cri"]
-		sandbox_image = "localhost/busybox:1"
-		restrict_oom_score_adj = true
-		disable_apparmor = true
-		cni = { bin_dir = "/usr/lib/cni", conf_dir = "$PWD/cni" }
-	END
-	start containerd -c containerd.toml
-	await ctr version
-	bash "$SRC/tools/packaging/image/root.sh" busybox
-	bash "$SRC/tools/packaging/image/archive.sh" localhost/busybox:1 busybox sh -c 'trap exit TERM; sleep 1000000 & wait' |
-		ctr -n k8s.io images import - >/dev/null
+	ip link add nodes up address 02:00:00:00:00:01 type bridge
+	ip address add $ROUTER_IP/24 dev nodes
+	ip address add $API_IP/32 dev nodes
+	ip address add $DNS_IP/32 dev nodes
+	echo 1 >/proc/sys/net/ipv4/ip_forward
 }
 
 start_api()
@@ -120,7 +83,7 @@ start_api()
 	openssl genrsa -out accounts.key 2048 2>/dev/null
 	start etcd --data-dir etcd --unsafe-no-fsync
 	start kube-apiserver --etcd-servers http://127.0.0.1:2379 --cert-dir certs --token-auth-file tokens \
-		--authorization-mode RBAC --secure-port 443 --advertise-address $NODE_IP --service-cluster-ip-range $SERVICES \
+		--authorization-mode RBAC --secure-port 443 --advertise-address $ROUTER_IP --service-cluster-ip-range $SERVICES \
 		--service-account-issuer node --service-account-key-file accounts.key --service-account-signing-key-file accounts.key \
 		--allow-privileged --kubelet-preferred-address-types InternalIP --enable-priority-and-fairness=false \
 		--feature-gates SizeBasedListCostEstimate=false # it needs a newer etcd
@@ -132,28 +95,39 @@ start_api()
 	END
 }
 
-start_node()
+# To cut a node's power, create NODE/powered-off and kill its process 1.  It then starts again.
+run_node() # NAME ADDRESS PODS
 {
-	local group=${KUBE_DIR##*/} hierarchy file
-	for hierarchy in /sys/fs/cgroup /sys/fs/cgroup/*; do
-		[ ! -e "$hierarchy/cgroup.procs" ] || mkdir -p "$hierarchy/$group"
+	cd "$1"
+	while nsenter --net="/run/netns/$1" unshare --mount --propagation private --pid --uts --ipc --fork \
+		bash "$SRC/tests/kubernetes/node.sh" "$@" || [ -e powered-off ]; do
+		rm powered-off
 	done
-	for file in /sys/fs/cgroup/cpuset/cpuset.{cpus,mems}; do
-		[ ! -e "$file" ] || cat "$file" >"/sys/fs/cgroup/cpuset/$group/${file##*/}"
-	done
-	cat >kubelet.json <<-END
-		{"kind": "KubeletConfiguration", "apiVersion": "kubelet.config.k8s.io/v1beta1",
-		 "protectKernelDefaults": true, "oomScoreAdj": 0, "failSwapOn": false, "failCgroupV1": false,
-		 "cgroupRoot": "/$group", "enforceNodeAllocatable": [], "makeIPTablesUtilChains": false,
-		 "resolvConf": "", "clusterDNS": ["$DNS_IP"], "clusterDomain": "cluster.local",
-		 "evictionHard": {"nodefs.available": "0%"}, "imageGCHighThresholdPercent": 100,
-		 "authentication": {"anonymous": {"enabled": true}, "webhook": {"enabled": false}}, "authorization": {"mode": "AlwaysAllow"}}
+}
+
+start_node() # NUMBER
+{
+	local name=node-$1 address=192.0.2.1$1 pods=203.0.113.$((64 * $1))/26
+	mkdir "$name"
+	ip netns add "$name"
+	ip link add "$name" up master nodes type veth peer name eth0 netns "$name"
+	ip -n "$name" -batch - <<-END
+		link set lo up
+		link set eth0 up
+		address add $address/24 dev eth0
+		route add default via $ROUTER_IP
 	END
+	ip route add "$pods" via "$address"
+	LOG=$name start run_node "$name" "$address" "$pods"
+}
+
+# On a busy machine, a node that is late with its report must not count as dead.
+start_controllers()
+{
 	start kube-controller-manager --kubeconfig kubeconfig --leader-elect=false --secure-port 0 \
 		--service-account-private-key-file accounts.key --root-ca-file certs/apiserver.crt \
 		--node-monitor-grace-period 10m --attach-detach-reconcile-sync-period 10m
 	start kube-scheduler --kubeconfig kubeconfig --leader-elect=false --secure-port 0
-	start kubelet --kubeconfig kubeconfig --config kubelet.json --node-ip $NODE_IP --housekeeping-interval 1m
 }
 
 # What a cluster's DNS server does for headless Services, without its cache.
@@ -184,16 +158,17 @@ start_dns()
 
 create_local_volumes()
 {
-	local n
+	local name
 	echo '{"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "provisioner": "kubernetes.io/no-provisioner",
+		"volumeBindingMode": "WaitForFirstConsumer",
 		"metadata": {"name": "local", "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}}}'
-	for n in {1..16}; do
-		mkdir -p "volumes/local-$n"
+	for name in node-{1..3}.{1..8}; do
+		mkdir -p "volumes/$name"
 		cat <<-END
-			{"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": "local-$n"}, "spec": {
+			{"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": "$name"}, "spec": {
 			 "storageClassName": "local", "capacity": {"storage": "1Ti"}, "accessModes": ["ReadWriteOnce"],
-			 "local": {"path": "$PWD/volumes/local-$n"}, "nodeAffinity": {"required": {"nodeSelectorTerms": [
-			  {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "Exists"}]}]}}}}
+			 "local": {"path": "$PWD/volumes/$name"}, "nodeAffinity": {"required": {"nodeSelectorTerms": [
+			  {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": ["${name%.*}"]}]}]}}}}
 		END
 	done
 }
@@ -201,12 +176,14 @@ create_local_volumes()
 cd "$KUBE_DIR"
 isolate
 start_api
-start_containerd
+bash "$SRC/tools/packaging/image/root.sh" busybox
+bash "$SRC/tools/packaging/image/archive.sh" localhost/busybox:1 busybox sh -c 'trap exit TERM; sleep 1000000 & wait' >busybox.tar
 await kubectl get --raw /readyz
-start_node
+start_controllers
+for number in 1 2 3; do start_node $number; done
 start_dns
 create_local_volumes | kubectl create -f - >/dev/null
-await kubectl wait --for condition=Ready --timeout 60s node/node
+await kubectl wait --for condition=Ready --timeout 60s node/node-{1..3}
 await kubectl get serviceaccount default
 cd "$OLDPWD"
 "$@"

@@ -4,6 +4,8 @@
 # With this namespace, the members' addresses have more than 63 bytes.
 NS=storage-system-with-a-long-name
 WAIT_S=${WAIT_S:-240}
+NODES=(node-1 node-2 node-3)
+NODE=${NODES[0]} # where a case's pods run, unless it says otherwise
 
 fail()
 {
@@ -26,7 +28,7 @@ prints() # TEXT COMMAND...
 omits() # TEXT COMMAND...
 {
 	local output
-	output=$("${@:2}")
+	output=$("${@:2}") || fail "${*:2}"
 	! grep -E -- "$1" <<<"$output" || fail "${*:2} printed '$1'"
 }
 
@@ -46,6 +48,21 @@ eventually() # COMMAND...
 	done
 }
 
+# --- the nodes ---
+
+on_node() # NODE COMMAND...
+{
+	nsenter --target "$(<"$KUBE_DIR/$1/pid")" --mount --net --uts --pid "${@:2}"
+}
+
+images() # ARGUMENT...: ctr images, on each node
+{
+	local node
+	for node in "${NODES[@]}"; do
+		on_node "$node" ctr -n k8s.io images "$@"
+	done
+}
+
 # --- the release ---
 
 k()
@@ -57,7 +74,7 @@ describe_cluster()
 {
 	kubectl get pods -A -o wide
 	kubectl get events -A --field-selector type=Warning --sort-by lastTimestamp | tail -n 8
-	k logs -l 'app.kubernetes.io/component in (member, node, mounter, controller)' --all-containers --prefix --tail 8
+	k logs -l 'app.kubernetes.io/component in (member, node, mounter, controller)' --all-containers --prefix --tail 5 | cut -c-240
 }
 
 upgrade() # HELM_ARGUMENT...
@@ -73,21 +90,31 @@ await_rollout() # KIND/NAME...
 	done
 }
 
-has_one_mounter()
+has_no_old_mounter()
 {
-	[[ $(pod_of mounter) != *' '* ]]
+	same "$(pods_of mounter | wc -w)" ${#NODES[@]}
+}
+
+await_pods()
+{
+	await_rollout statefulset/veristore deployment/veristore-controller daemonset/veristore-{node,mounter}
+	eventually has_no_old_mounter
 }
 
 await_release()
 {
-	await_rollout statefulset/veristore deployment/veristore-controller daemonset/veristore-{node,mounter}
-	eventually has_one_mounter
+	await_pods
 	eventually admin veristore-0 health
 }
 
-pod_of() # COMPONENT
+pods_of() # COMPONENT [KUBECTL_ARGUMENT...]
 {
-	k get pod -l "app.kubernetes.io/component=$1,app.kubernetes.io/instance=${RELEASE:-veristore}" -o jsonpath='{.items[*].metadata.name}'
+	k get pod -l "app.kubernetes.io/component=$1,app.kubernetes.io/instance=${RELEASE:-veristore}" "${@:2}" -o jsonpath='{.items[*].metadata.name}'
+}
+
+pod_of() # COMPONENT: on $NODE
+{
+	pods_of "$1" --field-selector "spec.nodeName=$NODE"
 }
 
 pod_field() # POD JSONPATH
@@ -110,12 +137,17 @@ container_of() # POD
 	pod_field "$1" '.status.containerStatuses[0].containerID' | sed 's,.*/,,'
 }
 
+signal_container() # POD SIGNAL [--all]
+{
+	on_node "$(pod_field "$1" .spec.nodeName)" ctr -n k8s.io tasks kill "${@:3}" --signal "$2" "$(container_of "$1")"
+}
+
 # All of its processes at once, as the kernel does when a container is out of memory.
 kill_container() # POD
 {
 	local before
 	before=$(container_of "$1")
-	ctr -n k8s.io tasks kill --all --signal KILL "$before"
+	signal_container "$1" KILL --all
 	eventually has_restarted "$1" "$before"
 }
 
@@ -129,7 +161,7 @@ has_restarted() # POD CONTAINER
 # What a sidecar would do.  The path of the socket is too long for an address.
 controller() # METHOD JSON
 {
-	(cd "/var/lib/kubelet/pods/$(pod_field "$(pod_of controller)" .metadata.uid)/volumes/kubernetes.io~empty-dir/socket" &&
+	(cd "$KUBE_DIR"/node-*/root/var/lib/kubelet/pods/"$(pod_field "$(pods_of controller)" .metadata.uid)/volumes/kubernetes.io~empty-dir/socket" &&
 		"$SRC/tests/mount/deployment/csi_client.py" csi.sock "$@")
 }
 
@@ -152,14 +184,20 @@ claim() # NAME [VOLUME [DRIVER]]
 }
 
 # The claim is on /data, and $T/outside on /outside.
-create_pod() # NAME CLAIM [JQ_FILTER FOR THE POD'S SPEC]
+pod_spec() # CLAIM [JQ_FILTER]
 {
-	jq -n --arg name "$1" --arg claim "$2" --arg outside "$T/outside" '{apiVersion: "v1", kind: "Pod", metadata: {$name}, spec: ({
+	jq -n --arg claim "$1" --arg node "$NODE" --arg outside "$T/outside" '{
+		nodeSelector: {"kubernetes.io/hostname": $node},
 		restartPolicy: "Never", terminationGracePeriodSeconds: 1, automountServiceAccountToken: false,
 		containers: [{name: "main", image: "localhost/workload:1", volumeMounts: [
 			{name: "data", mountPath: "/data"}, {name: "outside", mountPath: "/outside"}]}],
 		volumes: [{name: "data", persistentVolumeClaim: {claimName: $claim}}, {name: "outside", hostPath: {path: $outside}}]
-	} | '"${3:-.}"')}' | kubectl create -f -
+	} | '"${2:-.}"
+}
+
+create_pod() # NAME CLAIM [JQ_FILTER FOR THE POD'S SPEC]
+{
+	pod_spec "${@:2}" | jq --arg name "$1" '{apiVersion: "v1", kind: "Pod", metadata: {$name}, spec: .}' | kubectl create -f -
 }
 
 start_pod() # NAME CLAIM [JQ_FILTER]
@@ -178,10 +216,10 @@ delete_pods() # NAME...
 	kubectl delete pod "$@" --timeout "${WAIT_S}s"
 }
 
-# Where a pod has its volume, seen from the node.
+# Where a pod has its volume, among the mounts of $NODE.
 target_of() # POD
 {
-	echo /var/lib/kubelet/pods/"$(kubectl get pod "$1" -o jsonpath='{.metadata.uid}')"/volumes/kubernetes.io~csi/*/mount
+	echo "/proc/$(<"$KUBE_DIR/$NODE/pid")/root/var/lib/kubelet/pods/$(kubectl get pod "$1" -o jsonpath='{.metadata.uid}')"/volumes/kubernetes.io~csi/*/mount
 }
 
 # A field of the status of the client that serves a volume.  Its pids are those of the mounter's container.
@@ -206,6 +244,13 @@ elsewhere() # VOLUME COMMAND...
 # --- the writers (writer.sh) ---
 
 WRITERS=(writer-wal writer-delete)
+
+start_writer() # WRITER NODE
+{
+	touch "$T/outside/$1.acknowledged"
+	NODE=$2 start_pod "$1" shared ".terminationGracePeriodSeconds = $WAIT_S | .containers[0] += {
+		command: [\"sh\", \"/outside/writer.sh\", \"$1\", \"${1#*-}\"], lifecycle: {preStop: {exec: {command: [\"touch\", \"/tmp/stop\"]}}}}"
+}
 
 rounds_of() # WRITER
 {

@@ -3,14 +3,15 @@
 
 import_image() # NAME ROOT
 {
-	bash "$SRC/tools/packaging/image/archive.sh" "$1" "$2" sh -c 'trap exit TERM; sleep 1000000 & wait' | ctr -n k8s.io images import -
+	bash "$SRC/tools/packaging/image/archive.sh" "$1" "$2" sh -c 'trap exit TERM; sleep 1000000 & wait' >"$2.tar"
+	images import "$2.tar"
 }
 
 install_release() # HELM_ARGUMENT...
 {
 	helm install veristore "$CHART" -n "$NS" --create-namespace --timeout "${WAIT_S}s" \
 		--set members.minReadySeconds=1 "$@"
-	await_release
+	await_pods
 }
 
 # The sidecars only sleep.
@@ -18,14 +19,16 @@ installs()
 {
 	local image
 	mkdir -m 1777 "$T/outside"
-	ctr -n k8s.io images import "$SRC/build/image/veristore.tar"
+	images import "$SRC/build/image/veristore.tar"
 	bash "$SRC/tools/packaging/image/root.sh" "$T/workload" /usr/bin/{sqlite3,flock}
 	import_image localhost/workload:1 "$T/workload"
 	for image in $(rendered '.. | .image? | values | select(contains("sig-storage"))'); do
-		ctr -n k8s.io images tag localhost/busybox:1 "$image"
+		images tag localhost/busybox:1 "$image"
 	done
 	install_release
-	eventually prints csi.veristore kubectl get csinode node -o jsonpath='{.spec.drivers[*].name}'
+	eventually admin veristore-0 health
+	eventually prints '^(csi.veristore ?){3}$' kubectl get csinode -o jsonpath='{..drivers[*].name}'
+	same "$(k get pod -l app.kubernetes.io/component=member -o json | jq -r '[.items[].spec.nodeName] | sort | join(" ")')" "${NODES[*]}"
 	eventually prints '^1$' k get poddisruptionbudget veristore -o jsonpath='{.status.disruptionsAllowed}'
 	same "$(k get job,role,rolebinding -o name)" ""
 	secret veristore-ca ca.crt >"$T/ca.crt"
@@ -62,7 +65,7 @@ survives_upgrade()
 {
 	local image watcher
 	image=$(images_of member)
-	ctr -n k8s.io images tag "$image" localhost/veristore:next
+	images tag "$image" localhost/veristore:next
 	kubectl -n "$NS" get statefulset veristore --watch -o jsonpath='{.status.readyReplicas}{"\n"}' >"$T/ready" &
 	watcher=$!
 	eventually test -s "$T/ready"
@@ -79,16 +82,30 @@ survives_upgrade()
 # Neither Helm nor the disruption budget has a say in this restart.
 holds_a_needed_member()
 {
-	local silent needed
-	silent=$(container_of veristore-0) needed=$(container_of veristore-2)
-	ctr -n k8s.io tasks kill --signal STOP "$silent"
+	local needed
+	needed=$(container_of veristore-2)
+	signal_container veristore-0 STOP
 	k rollout restart statefulset/veristore
 	eventually prints 'not stopping until' k logs veristore-2
 	eventually admin veristore-1 bucket create written-meanwhile
 	same "$(container_of veristore-2)" "$needed"
-	ctr -n k8s.io tasks kill --signal CONT "$silent"
+	signal_container veristore-0 CONT
 	await_release
 	[ "$(container_of veristore-2)" != "$needed" ] || fail "veristore-2 has not restarted"
+}
+
+# The step of docs/kubernetes.md.  A shorter grace period would not end a hook that already runs.
+stops_a_needed_member_on_demand()
+{
+	local needed
+	needed=$(container_of veristore-2)
+	signal_container veristore-0 STOP
+	k delete pod veristore-2 --wait=false
+	eventually prints 'not stopping until' k logs veristore-2
+	k exec veristore-2 -- kill 1
+	eventually omits "$needed" member_containers
+	signal_container veristore-0 CONT
+	await_release
 }
 
 grows_and_shrinks()
@@ -104,6 +121,7 @@ grows_and_shrinks()
 	refuses 'first run veristore-admin member remove 9' upgrade --set "members.ids={$ids}"
 	refuses 'pre-rollback|member remove 9' helm rollback veristore "$revision" -n "$NS"
 	same "$(k get statefulset veristore -o jsonpath='{.spec.replicas}')" 4
+	helm rollback veristore $((revision + 1)) -n "$NS" # Helm has left the refused one pending
 	eventually admin veristore-0 member remove 9
 	upgrade --set "members.ids={$ids}"
 	k wait --for delete pod/veristore-3 --timeout "${WAIT_S}s"
@@ -151,6 +169,7 @@ reinstalls()
 	refuses 'the members are 1 3 4' helm install veristore "$CHART" -n "$NS"
 	helm uninstall veristore -n "$NS"
 	install_release --set 'members.ids={1,4,3}'
+	eventually admin veristore-0 health
 	secret veristore-ca ca.crt | cmp - "$T/ca.crt"
 	start_pod again shared
 	same "$(in_pod again 'cat /data/greeting')" hello
@@ -165,14 +184,13 @@ health_code() # POD
 # Two of three members lose their volumes while the third does not answer, so they have a majority of their own.
 never_founds_twice()
 {
-	local NS=second member survivor
+	local NS=second member
 	helm install veristore "$CHART" -n "$NS" --create-namespace --timeout "${WAIT_S}s" \
 		--set csi.enabled=false
 	await_rollout statefulset/veristore
 	admin veristore-0 volume create precious --size 1G
 	eventually admin veristore-2 health
-	survivor=$(container_of veristore-2)
-	ctr -n k8s.io tasks kill --signal STOP "$survivor"
+	signal_container veristore-2 STOP
 	lose_volumes veristore-0 veristore-1
 	eventually prints 'node 2 .*: connected' k logs veristore-0
 	eventually prints 'node 1 .*: connected' k logs veristore-1
@@ -181,7 +199,7 @@ never_founds_twice()
 		same "$(health_code $member)" 503
 		omits 'leads in term' k logs $member
 	done
-	ctr -n k8s.io tasks kill --signal CONT "$survivor"
+	signal_container veristore-2 CONT
 	for member in veristore-0 veristore-1; do
 		eventually prints 'new id' k logs $member
 	done

@@ -83,6 +83,8 @@ restores_everything()
 	start_pod restored precious
 	same "$(in_pod restored 'cat /data/file && head -c 1000000 /dev/urandom >/data/new')" kept
 	eventually admin veristore-0 tier flush
+	admin veristore-0 tier backup # or it is degraded for five minutes
+	eventually admin veristore-0 health
 	prints files veristore-admin -s "$T/safe" bucket list tier
 	delete_pods restored
 }

@@ -6,7 +6,7 @@ shares_a_volume()
 	create_volume shared $((1 << 30))
 	claim shared
 	create_pod first shared
-	start_pod second shared
+	NODE=node-2 start_pod second shared
 	kubectl wait pod/first --for condition=Ready --timeout "${WAIT_S}s"
 	in_pod first 'echo hello >/data/greeting'
 	same "$(in_pod second 'cat /data/greeting')" hello
@@ -17,7 +17,7 @@ shares_a_volume()
 
 kubelet_capacity() # CLAIM
 {
-	kubectl get --raw /api/v1/nodes/node/proxy/stats/summary |
+	kubectl get --raw "/api/v1/nodes/$NODE/proxy/stats/summary" |
 		jq --arg claim "$1" '.pods[].volume[]? | select(.pvcRef.name == $claim) | .capacityBytes'
 }
 
@@ -82,18 +82,15 @@ refuses_a_missing_volume()
 
 writers_start()
 {
-	local writer
 	cp "$SRC/tests/kubernetes/writer.sh" "$T/outside/"
-	for writer in "${WRITERS[@]}"; do
-		: >"$T/outside/$writer.acknowledged"
-		start_pod "$writer" shared ".containers[0].command = [\"sh\", \"/outside/writer.sh\", \"$writer\", \"${writer#*-}\"]"
-	done
+	start_writer writer-wal node-1
+	start_writer writer-delete node-2
 	writers_go_on
 }
 
 survives_deleted_plugin()
 {
-	k delete pod "$(pod_of node)" "$(pod_of controller)" --timeout "${WAIT_S}s"
+	k delete pod "$(pod_of node)" "$(pods_of controller)" --timeout "${WAIT_S}s"
 	writers_go_on
 	await_release
 	# The new plugin can publish and unpublish what the old one has staged.
@@ -207,11 +204,19 @@ probe_target() # DIRECTORY
 	done
 }
 
+is_honest() # POD: it is not Ready, or its volume works
+{
+	prints '^false$' kubectl get pod "$1" -o jsonpath='{.status.containerStatuses[0].ready}' || in_pod "$1" 'touch /data/works'
+}
+
 recovers_from_killed_mounter()
 {
-	local busy='while dd if=/dev/zero of=/data/busy bs=64k count=16 conv=notrunc,fsync 2>/dev/null; do :; done' target prober
+	local busy='while dd if=/dev/zero of=/data/busy bs=64k count=16 conv=notrunc,fsync 2>/dev/null; do :; done' target prober plugin
+	plugin=$(container_of "$(pod_of node)")
 	start_pod busy shared ".containers[0].command = [\"sh\", \"-c\", \"$busy\"]"
 	start_pod idle shared '.restartPolicy = "Always"'
+	start_pod part shared '.restartPolicy = "Always" | .containers[0].volumeMounts[0].subPath = "part"'
+	NODE=node-2 start_pod far shared ".containers[0].command = [\"sh\", \"-c\", \"${busy/busy/far}\"]"
 	target=$(target_of idle)
 	probe_target "$target" >"$T/probes" &
 	prober=$!
@@ -221,7 +226,7 @@ recovers_from_killed_mounter()
 	eventually has_ended busy
 	eventually prints '^hello$' in_pod idle 'cat /data/greeting'
 	omits '^0$' kubectl get pod idle -o jsonpath='{.status.containerStatuses[0].restartCount}'
-	same "$(k get pod -l app.kubernetes.io/component=node -o jsonpath='{..restartCount}')" 0
+	same "$(container_of "$(pod_of node)")" "$plugin"
 	start_pod next shared
 	in_pod next 'cp /data/greeting /data/copy'
 	same "$(elsewhere shared cat copy)" hello
@@ -230,7 +235,9 @@ recovers_from_killed_mounter()
 	wait $prober
 	elsewhere shared xargs -a "$T/probes" ls >/dev/null
 	eventually nothing_hangs
-	delete_pods busy idle next
+	eventually is_honest part
+	refuses '^$' has_ended far
+	delete_pods busy idle part far next
 }
 
 # The members of the first release stand for a cluster that runs elsewhere.
@@ -248,9 +255,17 @@ serves_an_external_cluster()
 	helm uninstall driver -n "$NS"
 }
 
+has_no_mounts() # NODE
+{
+	omits 'kubernetes.io(~|/)csi/' on_node "$1" cat /proc/self/mounts
+}
+
 nothing_is_mounted()
 {
-	! grep -E 'kubernetes.io(~|/)csi/' /proc/self/mounts
+	local name
+	for name in "${NODES[@]}"; do
+		has_no_mounts "$name"
+	done
 }
 
 deletes_a_volume()

@@ -1,12 +1,12 @@
 #!/bin/sh
-# writer.sh NAME JOURNAL_MODE: in a pod, write to /data/NAME until /outside/stop exists, or a call fails.
+# writer.sh NAME JOURNAL_MODE: in a pod, write to /data/NAME until /outside/stop or /tmp/stop exists, or a call fails.
 #
 # Round N overwrites block N of `blocks` with random bytes, appends "N CHECKSUM" to `log`, commits
 # a row to SQLite, and renames a new copy of the block to `files/N`.  It then records the round
-# outside the volume.  `log` and the database stay open throughout.
+# outside the volume.  `log` and the database stay open throughout.  A later pod goes on from there.
 set -eu
 name=$1
-exec 2>"/outside/$name.errors" 5>>"/outside/$name.acknowledged"
+exec 2>>"/outside/$name.errors" 5>>"/outside/$name.acknowledged"
 mkdir -p "/data/$name/files"
 cd "/data/$name"
 truncate -s 512M blocks
@@ -23,17 +23,17 @@ sql() # STATEMENTS RESULT
 }
 
 sql "PRAGMA journal_mode = $2;" "$2"
-sql 'PRAGMA synchronous = FULL; CREATE TABLE rounds(n INTEGER PRIMARY KEY, checksum, padding); SELECT 0;' 0
-n=0
-until [ -e /outside/stop ]; do
+sql 'PRAGMA synchronous = FULL; CREATE TABLE IF NOT EXISTS rounds(n INTEGER PRIMARY KEY, checksum, padding); SELECT 0;' 0
+n=$(wc -l <log)
+until [ -e /outside/stop ] || [ -e /tmp/stop ]; do
 	n=$((n + 1))
 	head -c 16384 /dev/urandom >/tmp/block
 	checksum=$(sha256sum </tmp/block | cut -c-64)
-	dd if=/tmp/block of=blocks bs=16384 seek=$n conv=notrunc,fsync status=none
+	dd if=/tmp/block of=blocks bs=16384 seek="$n" conv=notrunc,fsync status=none
 	echo "$n $checksum" >&6
-	sql "INSERT INTO rounds VALUES($n, '$checksum', randomblob(3000)); SELECT count(*) FROM rounds;" $n
+	sql "INSERT INTO rounds VALUES($n, '$checksum', randomblob(3000)); SELECT count(*) FROM rounds;" "$n"
 	dd if=/tmp/block of=new conv=fsync status=none
-	mv new files/$n
+	mv new "files/$n"
 	echo "$n $checksum" >&5
 	sleep 0.1
 done
