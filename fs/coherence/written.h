@@ -9,7 +9,8 @@
  * cluster those pages stay only if the mount has the lock for mappings (mapping.h).
  *
  * A single node's kernel keeps the pages when a size changes.  The last one ends in zeros, so no
- * reply may give a larger size while that page can lack a direct write.
+ * reply may give a larger size while that page can lack a direct write.  Beside other handles,
+ * that write raises the size itself, since a reply would clear the page under a later write.
  *
  * Thread rule: thread-safe.  The inode is claimed, and may be released meanwhile, unless noted.
  */
@@ -29,11 +30,19 @@ struct written {
 
 void written_data(struct fs *fs, const struct vfs_call *c, const struct vfs_handle *h,
 		  const struct written *w);
+
 /*
- * In a cluster: counts the writes whose bytes a READ can get while the kernel's size cuts them off.
- * It grows only when the write returns (fuse_write_update_attr).  Takes the claim.
+ * A write whose bytes the kernel's size cuts off within a page, where a store to them would be
+ * lost.  That size may grow only when the write returns (fuse_write_update_attr).
  */
-uint32_t written_growths(struct fs *fs, struct inode *i);
+struct written_growth {
+	uint32_t number; /* kernel_copy.seen_growths equals it once the kernel has its size */
+	uint32_t thread; /* 0: unknown */
+	uint64_t old_size;
+};
+/* Takes the claim. */
+struct written_growth written_last_growth(struct fs *fs, struct inode *i);
+
 /* A range that fallocate has zeroed. */
 void written_zeros(struct fs *fs, const struct vfs_handle *h, uint64_t off, uint64_t len);
 /*

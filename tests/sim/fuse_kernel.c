@@ -75,10 +75,17 @@ NO_TSA int64_t fk_leave(struct fk *k, int64_t result)
 	return result;
 }
 
-void fk_preempt(struct fk *k)
+void fk_pause(struct fk *k, uint32_t max_us)
 {
 	(void)fk_leave(k, 0);
+	if (max_us)
+		usleep((useconds_t)rnd_below(&k->rnd, max_us));
 	fk_enter(k);
+}
+
+void fk_preempt(struct fk *k)
+{
+	fk_pause(k, 0);
 }
 
 NO_TSA void fk_wait(struct fk *k)
@@ -116,6 +123,7 @@ void fk_send(struct fk_request *r, void (*end)(struct fk_request *r))
 			 r->head.opcode, r->inode->name);
 	vs_assert(!k->is_disconnected);
 	r->end = end;
+	r->began_ns = coop_now_ns();
 	TAILQ_INSERT_TAIL(&k->requests, r, link);
 	cond_signal(&k->has_request);
 }
@@ -124,6 +132,11 @@ void fk_delay(struct fk *k, uint32_t opcode, uint32_t max_us)
 {
 	vs_assert(opcode <= FUSE_SETLKW);
 	k->delay_us[opcode] = max_us;
+}
+
+uint64_t fk_longest_wait_ns(const struct fk *k)
+{
+	return k->longest_ns;
 }
 
 int64_t fk_call(struct fk_request *r)
@@ -138,10 +151,7 @@ int64_t fk_call(struct fk_request *r)
 		fk_wait(k);
 	result = r->result;
 	free(r);
-	(void)fk_leave(k, 0);
-	if (delay_us)
-		usleep((useconds_t)rnd_below(&k->rnd, delay_us));
-	fk_enter(k);
+	fk_pause(k, delay_us);
 	return result;
 }
 
@@ -259,6 +269,8 @@ static int take_reply(struct fk *k, const struct fuse_out_header *head, const ui
 		left -= len;
 	}
 	vs_assert(!left);
+	if (r->head.opcode != FUSE_SETLKW && coop_now_ns() - r->began_ns > k->longest_ns)
+		k->longest_ns = coop_now_ns() - r->began_ns;
 	TAILQ_REMOVE(&k->requests, r, link);
 	r->is_done = true;
 	if (r->end) {

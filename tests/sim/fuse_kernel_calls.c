@@ -509,6 +509,11 @@ static int64_t write_direct(struct fk_file *f, const void *buf, size_t len, uint
 	return result;
 }
 
+void fk_delay_cached_writes(struct fk *k, uint32_t max_us)
+{
+	k->cached_write_us = max_us;
+}
+
 /* fuse_fill_write_pages and fuse_send_write_pages.  Only a last, invalid page stays locked. */
 static int64_t write_some_pages(struct fk_file *f, const uint8_t *buf, size_t len, uint64_t off)
 {
@@ -532,7 +537,7 @@ static int64_t write_some_pages(struct fk_file *f, const uint8_t *buf, size_t le
 		p->is_locked = !p->is_uptodate;
 		locked = p->is_locked ? p : NULL;
 	}
-	fk_preempt(i->k);
+	fk_pause(i->k, i->k->cached_write_us);
 	for (uint32_t n = 0; n < count; n++)
 		fk_await_write_back(i, pages[n]->index);
 	result = send_write(f, r, off, done);

@@ -36,6 +36,7 @@ struct fk_request {
 	struct iovec in[1 + FK_PAGES], out[FK_PAGES];
 	/* Of a background request: runs in the replying thread.  The request is freed then. */
 	void (*end)(struct fk_request *r);
+	uint64_t began_ns;
 	bool is_sent, is_done;
 	int64_t result; /* the length of the reply, or a negative errno */
 
@@ -90,6 +91,8 @@ struct fk {
 	enum fk_version version;
 	struct rnd rnd;
 	uint32_t delay_us[FUSE_SETLKW + 1]; /* by opcode */
+	uint32_t cached_write_us;
+	uint64_t longest_ns;
 	char mountpoint[64];
 	int device;
 	struct mount *mount;
@@ -117,6 +120,7 @@ static inline uint64_t fk_min(uint64_t a, uint64_t b)
  */
 void fk_wait(struct fk *k);
 void fk_preempt(struct fk *k);
+void fk_pause(struct fk *k, uint32_t max_us); /* fk_preempt for up to that long */
 void fk_enter(struct fk *k);
 int64_t fk_leave(struct fk *k, int64_t result);
 

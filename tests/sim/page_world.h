@@ -43,7 +43,7 @@ enum habit {
 #define FILLING_HABITS (1u << READS | 1u << LOADS | 1u << LOADS_WRITABLE)
 #define ANY_HABIT ((1u << HABITS) - 1)
 
-enum setups { ANY_SETUP, CLUSTERS, CLUSTERS_ON_6_1 };
+enum setups { ANY_SETUP, SINGLE_NODES, CLUSTERS, CLUSTERS_ON_6_1 };
 
 struct world;
 
@@ -360,7 +360,7 @@ static inline void begin(struct world *w, uint64_t seed, enum setups setups)
 	w->size_max = sizes[draw(w, 3)];
 	w->size = w->committed = 100 + draw(w, 100);
 	memset(w->bytes, next_byte(w), w->size);
-	if (setups == ANY_SETUP && !draw(w, 5))
+	if (setups == SINGLE_NODES || (setups == ANY_SETUP && !draw(w, 5)))
 		start_alone(w);
 	else
 		start_cluster(w, ids);
@@ -383,6 +383,8 @@ static inline void end(struct world *w)
 
 		expect_content(w, f, __LINE__);
 		OK(fk_close(f));
+		if (fk_longest_wait_ns(w->k[n]) > TIMEOUT_MS * UINT64_C(500000))
+			wrong(__LINE__, "a request has waited for the timeout");
 	}
 	coop_preempt(0, 0);
 	fk_unmount(w->k[0]);

@@ -85,6 +85,8 @@ static void play_own_bytes(struct world *w)
 {
 	struct program actors[ACTORS];
 
+	for (uint32_t n = 0; n < 2; n++)
+		fk_delay(w->k[n], FUSE_WRITE, draw(w, 2) ? 40000 : 0);
 	add_bystanders(w, ANY_HABIT);
 	for (uint32_t n = 0; n < ACTORS; n++) {
 		actors[n] = (struct program){.w = w, .k = w->k[draw(w, 2)], .number = n};
@@ -444,6 +446,61 @@ static void test_a_store_outlasts_the_write_of_its_bytes(void **state)
 	run_seeds(play_store_behind_write, CLUSTERS, 20);
 }
 
+/* The same with a cached write, of which the program learns by fstat. */
+static void play_store_behind_stat(struct world *w)
+{
+	struct program p = {.w = w, .file = open_as(w->k[0], "file", O_RDWR)};
+
+	OK(fk_mmap(p.file));
+	fk_delay(w->k[0], FUSE_WRITE, 100000);
+	for (uint32_t n = 0; n < 10; n++) {
+		write_at(w, p.file, 0, 1); /* the stat has to ask */
+		assert_false(pthread_create(&p.thread, NULL, extend_once, &p));
+		if (draw(w, 2))
+			IS(fk_load(p.file, 0), w->bytes[0]);
+		usleep((useconds_t)draw(w, 100000));
+		IS(store_at(w, p.file, (uint64_t)OK(fk_fstat(p.file)) - 2), true);
+		fk_write_back(w->k[0]);
+		assert_false(pthread_join(p.thread, NULL));
+	}
+	fk_munmap(p.file);
+	OK(fk_close(p.file));
+}
+
+static void test_a_stat_shows_no_size_that_would_lose_a_store(void **state)
+{
+	(void)state;
+	run_seeds(play_store_behind_stat, ANY_SETUP, 20);
+}
+
+/* A reply that brought the size of one write would clear the bytes of the next in their page. */
+static void play_stat_and_growth(struct world *w)
+{
+	struct fk_file *writer = open_as(w->k[0], "file", O_WRONLY);
+	struct fk_file *appender = open_as(w->k[0], "file", O_WRONLY | O_APPEND);
+	struct fk_file *reader = open_as(w->k[0], "file", O_RDONLY);
+
+	coop_preempt(30, 10000);
+	fk_delay(w->k[0], FUSE_WRITE, 2000);
+	for (uint32_t n = 0; n < BYSTANDERS; n++)
+		add_bystander(w, w->k[0], FSTATS);
+	for (uint32_t n = 0; n < 100; n++) {
+		write_at(w, writer, w->size, 1);
+		expect_content(w, reader, __LINE__);
+		write_at(w, appender, w->size, 1);
+		expect_content(w, reader, __LINE__);
+	}
+	OK(fk_close(reader));
+	OK(fk_close(appender));
+	OK(fk_close(writer));
+}
+
+static void test_a_stat_clears_no_later_write(void **state)
+{
+	(void)state;
+	run_seeds(play_stat_and_growth, SINGLE_NODES, 20);
+}
+
 /* The seek makes the owner commit a shorter version, while stats bring the size of the old one. */
 static void play_late_stat(struct world *w)
 {
@@ -469,6 +526,70 @@ static void test_a_seek_outlasts_a_late_stat(void **state)
 {
 	(void)state;
 	run_seeds(play_late_stat, CLUSTERS, 20);
+}
+
+/* The seek makes the owner commit a longer version, and the file's first reader comes meanwhile. */
+static void play_seek_and_open(struct world *w)
+{
+	coop_preempt(30, 10000);
+	add_bystander(w, w->k[1], REOPENS);
+	add_bystander(w, w->k[1], STATS);
+	for (uint32_t n = 0; n < 30; n++) {
+		struct fk_file *owner = open_as(w->k[0], "file", O_WRONLY), *seeker;
+
+		write_at(w, owner, w->size, 3);
+		seeker = open_as(w->k[1], "file", O_WRONLY);
+		IS(fk_seek_end(seeker), w->size);
+		OK(fk_close(seeker));
+		OK(fk_close(owner));
+	}
+}
+
+static void test_a_seek_outlasts_the_first_open(void **state)
+{
+	(void)state;
+	run_seeds(play_seek_and_open, CLUSTERS, 20);
+}
+
+static void *rewrite_own_half(void *arg)
+{
+	struct program *p = arg;
+	struct world *w = p->w;
+	const uint64_t half = BYTES / 2, start = p->number * half;
+
+	p->file = open_as(p->k, "file", O_RDWR);
+	for (uint32_t n = 0; n < 20; n++, think(w, 100000)) {
+		const uint64_t off = draw(w, 4) ? 0 : draw(w, half);
+
+		write_at(w, p->file, start + off, draw(w, 4) ? half - off : 1);
+	}
+	OK(fk_close(p->file));
+	return NULL;
+}
+
+/* Cached writes keep pages locked, while page faults make the mounts take turns. */
+static void play_writes_and_faults(struct world *w)
+{
+	struct program writers[2];
+
+	fk_delay_cached_writes(w->k[0], 200000);
+	for (uint32_t n = 0; n < 3; n++)
+		add_bystander(w, w->k[n % 2], LOADS_WRITABLE);
+	add_bystanders(w, ANY_HABIT);
+	for (uint32_t n = 0; n < 2; n++) {
+		struct program *p = &writers[n];
+
+		*p = (struct program){.w = w, .k = w->k[n], .number = n};
+		assert_false(pthread_create(&p->thread, NULL, rewrite_own_half, p));
+	}
+	for (uint32_t n = 0; n < 2; n++)
+		assert_false(pthread_join(writers[n].thread, NULL));
+}
+
+static void test_a_cached_write_holds_up_no_yield(void **state)
+{
+	(void)state;
+	run_seeds(play_writes_and_faults, CLUSTERS_ON_6_1, 20);
 }
 
 /* A mount shortens a file that can be mapped, while its readers get the longer version. */
@@ -511,6 +632,10 @@ int main(void)
 		cmocka_unit_test(test_a_seek_holds_up_no_refresh),
 		cmocka_unit_test(test_a_seek_clears_no_page_of_a_waiting_fault),
 		cmocka_unit_test(test_a_seek_outlasts_a_late_stat),
+		cmocka_unit_test(test_a_seek_outlasts_the_first_open),
+		cmocka_unit_test(test_a_stat_clears_no_later_write),
+		cmocka_unit_test(test_a_stat_shows_no_size_that_would_lose_a_store),
+		cmocka_unit_test(test_a_cached_write_holds_up_no_yield),
 		cmocka_unit_test(test_no_read_undoes_a_truncation),
 	};
 
