@@ -162,10 +162,19 @@ has_no_pods()
 	[ -z "$(k get pod -o name)" ]
 }
 
+# One member is silent, so the majority needs the others when they are to stop.
+uninstall_release()
+{
+	signal_container veristore-2 STOP
+	helm uninstall veristore -n "$NS"
+	k wait --for delete pod/veristore-{0,1} --timeout "${WAIT_S}s"
+	signal_container veristore-2 CONT
+	eventually has_no_pods
+}
+
 reinstalls()
 {
-	helm uninstall veristore -n "$NS"
-	eventually has_no_pods
+	uninstall_release
 	refuses 'the members are 1 3 4' helm install veristore "$CHART" -n "$NS"
 	helm uninstall veristore -n "$NS"
 	install_release --set 'members.ids={1,4,3}'
