@@ -197,8 +197,9 @@ static bool set_apart(const struct held_request *head, const struct fuse_buf *b)
 {
 	struct held_requests *all = head->all;
 	const size_t bytes = STACK_BYTES + b->size;
-	struct held_request *r =
-		(all->bytes += bytes) <= BYTES_MAX ? malloc(sizeof *r + b->size) : NULL;
+	struct held_request *r = atomic_fetch_add(&all->bytes, bytes) + bytes <= BYTES_MAX
+					 ? malloc(sizeof *r + b->size)
+					 : NULL;
 
 	if (r && fs_enter(all->glue->fs)) {
 		*r = *head;

@@ -27,14 +27,14 @@ static bool is_held(const char *name) REQUIRES(mutex)
 
 enum grpc_code name_lock_take(struct name_lock *l, const char *name, uint32_t wait_ms, char *why)
 {
-	const uint64_t end_ms = clock_mono_ns() / 1000000 + wait_ms;
+	const uint64_t end_ms = clock_mono_ms() + wait_ms;
 	uint64_t now_ms;
 	bool is_busy;
 
 	vs_assert(!pthread_once(&once, init));
 	l->name = name;
 	mutex_lock(&mutex);
-	while ((is_busy = is_held(name)) && (now_ms = clock_mono_ns() / 1000000) < end_ms)
+	while ((is_busy = is_held(name)) && (now_ms = clock_mono_ms()) < end_ms)
 		(void)cond_wait_ms(&released, &mutex, (uint32_t)(end_ms - now_ms));
 	if (!is_busy)
 		LIST_INSERT_HEAD(&held, l, link);
