@@ -77,7 +77,8 @@ static uint32_t next_reach(struct fs *fs)
 	const uint32_t proven = changes < last ? changes : last;
 
 	t->until_ms = fs_now_ms(fs) + DELEGATION_UNUSED_MS;
-	return t->reach = proven < TRAVERSAL_MAX / GROWTH ? GROWTH * proven : TRAVERSAL_MAX;
+	t->reach = proven < TRAVERSAL_MAX / GROWTH ? GROWTH * proven : TRAVERSAL_MAX;
+	return t->reach;
 }
 
 void traversal_forecast(struct fs *fs, uint64_t id, uint32_t most, traversal_fn *each, void *arg)
