@@ -65,6 +65,12 @@ struct step {
 
 #define ROW(name, unit) .row = {name, unit, TABLE_MORE, "op"}
 #define LARGE_ROW(name) .row = {name, "MB/s", TABLE_MORE, "MB"}, .megabytes = true
+/* A real tree has far more directories for its files than the generated one. */
+#define PICK_HEADERS                                                                              \
+	"mkdir tree && (cd /usr/include && find . -type f | sort) >all && "                       \
+	"awk -v n=\"$2\" -v all=\"$(wc -l <all)\" 'int(NR * n / all) > int((NR - 1) * n / all)' " \
+	"all >picked && test \"$(wc -l <picked)\" = \"$2\" && "                                   \
+	"tar -c -C /usr/include -T picked | tar -x -C tree"
 #define READ_TREE "exec find tree -type f -exec cat {} + >/dev/null"
 #define GIT_STATUS "changes=$(git -C clone status --porcelain) && test -z \"$changes\""
 
@@ -565,7 +571,8 @@ bool bench_everyday(const struct bench_settings *common, const struct bench_ever
 		fputs("veristore-bench: the path is too long\n", stderr);
 	if (b->column_count)
 		b->table = table_new(b->label, b->column_count);
-	if (b->table && prepare_input(b, client_source_tree, NULL))
+	if (b->table && (s->driver ? prepare_input(b, client_script, PICK_HEADERS)
+				   : prepare_input(b, client_source_tree, NULL)))
 		run_groups(b);
 	ok = b->table && !b->failed;
 	if (b->has_network)
