@@ -518,7 +518,7 @@ static void burst_then_s3(struct play *p, struct step s, struct burst *b)
 		err(2, "cannot fork");
 	if (!resumer) {
 		testfs_sleep_ms(S3_PAUSE_MS);
-		_exit(kill(holder, SIGCONT) != 0);
+		_exit(kill(holder, SIGCONT) ? 1 : 0);
 	}
 	snprintf(file, sizeof file, "%s%s", p->oracle->root, s.path);
 	s.action = s.random & 64 ? E_S3_GET : E_S3_DELETE;
