@@ -39,6 +39,8 @@ struct written_growth {
 	uint32_t number; /* kernel_copy.seen_growths equals it once the kernel has its size */
 	uint32_t thread; /* 0: unknown */
 	uint64_t old_size;
+	bool is_raising; /* a write is bringing its size in, and a read may still end at the old one
+			  */
 };
 /* Takes the claim. */
 struct written_growth written_last_growth(struct fs *fs, struct inode *i);
