@@ -148,9 +148,10 @@ replaces_a_lost_volume()
 	refuses 'must keep a majority' upgrade --set 'members.ids={1,4,5}'
 
 	upgrade --set 'members.ids={1,4,3}'
+	# The pod may have joined as node 4 already, and beside a dead voter the majority would need it.
+	eventually admin veristore-0 member remove 2
 	k delete pod veristore-1 --timeout "${WAIT_S}s"
 	await_rollout statefulset/veristore
-	eventually admin veristore-0 member remove 2
 	eventually admin veristore-1 health
 	same "$(member_ids)" '1 3 4'
 	same "$(container_of veristore-0 && container_of veristore-2)" "$others"
