@@ -39,7 +39,7 @@ MOUNT='xfsprogs btrfs-progs faketime acl attr sqlite3 git openssl curl jq iprout
 LONG='chromium dpkg-dev debhelper lintian rclone'
 S3='radosgw ceph-mon ceph-osd rclone s3cmd rsync s3fs curl jq openssl iproute2 restic awscli python3-boto3'
 PEERS='moosefs-master moosefs-chunkserver moosefs-client ceph-mon ceph-mgr ceph-osd ceph-mds ceph-fuse ceph-common
-	glusterfs-server glusterfs-client iproute2 git sqlite3'
+	glusterfs-server glusterfs-client iproute2 git rsync sqlite3'
 KUBERNETES='containerd runc containernetworking-plugins dnsmasq-base iproute2 openssl procps sqlite3 jq python3
 	python3-grpcio python3-protobuf'
 GUEST='qemu-system-x86 kmod e2fsprogs xz-utils'

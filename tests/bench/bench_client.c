@@ -18,6 +18,9 @@
 #define TREE_FANOUT 100u
 #define SOURCE_FANOUT 10u
 #define APPEND_BYTES 256
+#define SERVED_FANOUT 20u
+#define SERVED_BYTES_MAX (256u << 10)
+#define SERVED_APPEND_MAX (16u << 10)
 #define LATENCIES_MAX (1u << 20)
 #define NAME_CAP 64u
 
@@ -260,6 +263,86 @@ static bool for_small(struct client *c, bool (*each)(struct client *c, const cha
 bool client_create(struct client *c)
 {
 	return for_small(c, make_small);
+}
+
+static void served_name(char name[NAME_CAP], uint64_t i)
+{
+	snprintf(name, NAME_CAP, "%llu/file-%07llu", (unsigned long long)(i / SERVED_FANOUT),
+		 (unsigned long long)i);
+}
+
+static bool write_served(struct client *c, const char *name, int flags, uint64_t most_bytes)
+{
+	const int fd = open(name, O_WRONLY | flags, 0644);
+
+	if (fd < 0)
+		return fail(c, "open", name);
+	return write_all(c, fd, 1 + random_below(c, most_bytes), name) &&
+	       (!close(fd) || fail(c, "close", name));
+}
+
+static bool read_served(struct client *c, const char *name)
+{
+	const int fd = open(name, O_RDONLY);
+	ssize_t n;
+
+	if (fd < 0)
+		return fail(c, "open", name);
+	while ((n = read(fd, c->buf, BIG_STEP)) > 0)
+		;
+	return (!n && !close(fd)) || fail(c, "read", name);
+}
+
+bool client_server_files(struct client *c)
+{
+	char name[NAME_CAP];
+
+	if (!enter_own(c))
+		return false;
+	go(c);
+	for (uint64_t i = 0; i < c->job->count; i++) {
+		snprintf(name, sizeof name, "%llu", (unsigned long long)(i / SERVED_FANOUT));
+		if (i % SERVED_FANOUT == 0 && mkdir(name, 0755))
+			return fail(c, "mkdir", name);
+		served_name(name, i);
+		if (!write_served(c, name, O_CREAT | O_EXCL, SERVED_BYTES_MAX))
+			return false;
+	}
+	return true;
+}
+
+static bool serve(struct client *c, uint64_t turn, const char *name)
+{
+	struct stat st;
+
+	switch (turn % 5) {
+	case 0:
+		return write_served(c, name, O_TRUNC, SERVED_BYTES_MAX);
+	case 1:
+		return write_served(c, name, O_APPEND, SERVED_APPEND_MAX);
+	case 2:
+		return read_served(c, name);
+	case 3:
+		return unlink(name) ? fail(c, "unlink", name)
+				    : write_served(c, name, O_CREAT | O_EXCL, SERVED_BYTES_MAX);
+	default:
+		return !stat(name, &st) || fail(c, "stat", name);
+	}
+}
+
+bool client_server_mix(struct client *c)
+{
+	char name[NAME_CAP];
+
+	if (!enter_own(c))
+		return false;
+	go(c);
+	for (uint64_t turn = 0; turn < c->job->count; turn++) {
+		served_name(name, random_below(c, c->job->count));
+		if (!serve(c, turn, name))
+			return false;
+	}
+	return true;
 }
 
 static int by_value(const void *a, const void *b)

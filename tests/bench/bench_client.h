@@ -81,6 +81,14 @@ bool client_append(struct client *c);         /* count appends of 256 bytes, fsy
 bool client_source_tree(struct client *c);    /* "tree": count text files of 256 B to 64 KiB */
 bool client_script(struct client *c);         /* sh -c script, with source as $1 and count as $2 */
 
+/*
+ * A file server's mix, after the profile of that name in Filebench.  The first makes count files of
+ * 128 KiB on average, 20 to a directory.  The second takes count turns at random ones: it
+ * overwrites, appends, reads, removes and creates anew, and asks for the attributes, in rotation.
+ */
+bool client_server_files(struct client *c);
+bool client_server_mix(struct client *c);
+
 /* Process 0 creates 4 KiB files for span_ms and records their latency.  Process 1 writes "big" in
  * other_dir meanwhile, over and over. */
 bool client_mixed(struct client *c);

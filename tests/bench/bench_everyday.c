@@ -137,6 +137,15 @@ static const struct step sqlite_steps[] = {
 	 .script = "exec sqlite3 -init /dev/null -bail test.db <\"$1/inserts.sql\""},
 };
 
+static const struct step rsync_steps[] = {
+	{ROW("rsync -a", "files/s"), .script = "exec rsync -a \"$1/tree\" ."},
+};
+
+static const struct step server_steps[] = {
+	{ROW("create files to serve", "files/s"), .work = client_server_files},
+	{ROW("file server's mix", "turns/s"), .work = client_server_mix},
+};
+
 static const struct step name_steps[] = {
 	{ROW("mkdir", "ops/s"), .work = client_mkdir},
 	{ROW("create 4 KiB files to rename", "files/s"), .work = client_create},
@@ -160,6 +169,7 @@ static const struct group {
 	 "cp -a tree repo && cd repo && git init -q -b main && git add -A && "
 	 "git -c gc.auto=0 -c user.name=bench -c user.email=bench@localhost commit -qm tree && "
 	 "git repack -qa"},
+	{"rsync", "rsync -a", STEPS(rsync_steps), "rsync", NULL},
 	{"create", "durable 4 KiB files by 1 and 8 processes", STEPS(file_steps), NULL, NULL},
 	{"mixed", "latency of durable 4 KiB files, idle and beside a large writer",
 	 STEPS(mixed_steps), NULL, NULL},
@@ -171,6 +181,8 @@ static const struct group {
 	 "{ echo 'PRAGMA synchronous=FULL; CREATE TABLE t(id INTEGER PRIMARY KEY, v);' && "
 	 "seq 2 \"$2\" | sed 's/.*/INSERT INTO t VALUES(&, randomblob(64));/'; } >inserts.sql"},
 	{"idle", "wake-ups of idle members; only for the variant client", NULL, 0, NULL, NULL},
+	{"server", "overwriting, appending to, reading and removing files", STEPS(server_steps),
+	 NULL, NULL},
 	{"names", "mkdir, rename, unlink", STEPS(name_steps), NULL, NULL},
 };
 

@@ -232,7 +232,7 @@ run)
 	;;
 measure)
 	start_all
-	veristore-bench everyday --driver "$0" --only copy,git,create,list,stream,append,sqlite,names "${@:2}" "$TOP"
+	veristore-bench everyday --driver "$0" --only copy,git,rsync,create,list,stream,append,sqlite,server,names "${@:2}" "$TOP"
 	;;
 remount)
 	NAME=$2

@@ -5,7 +5,7 @@
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/../lib.sh"
 
-for program in git sqlite3; do
+for program in git rsync sqlite3; do
 	command -v $program >/dev/null || skip "$program is not installed"
 done
 mkdir "$T/work dir" "$T/bin"
@@ -25,7 +25,7 @@ expect() # ROW CONDITION, on its first two values a and b
 GIT_DIR=$T/users-repository bench --variants plain,veristore || fail "the benchmark failed"
 for row in 'cp -a' untar find 'read a tree' 'git clone' 'git status, warm' durable stat 'ls -l' \
 	'sequential write' 'large append' '4 KiB random read' '256 B append' SQLite mkdir rename unlink \
-	'4 KiB create, idle, longest' '4 KiB create, mixed, median'; do
+	rsync 'file server' '4 KiB create, idle, longest' '4 KiB create, mixed, median'; do
 	expect "$row" 'a > 0 && b > 0'
 done
 [ ! -e "$T/users-repository" ] || fail "it used the caller's GIT_DIR"
