@@ -1,5 +1,6 @@
 #include "fs/state/known.h"
 
+#include "engine/base/hash.h"
 #include "engine/base/thread.h"
 #include "fs/state/grant.h"
 #include "fs/state/ledger.h"
@@ -7,23 +8,20 @@
 #include <stdlib.h>
 #include <sys/queue.h>
 
-#define BUCKETS 16381u
-
 struct entry {
-	LIST_ENTRY(entry) in_bucket, in_node;
+	struct hash_link link; /* by grant_name_hash */
+	LIST_ENTRY(entry) in_node;
 	struct node *node;
 	uint64_t dir;
 	size_t len;
 	char text[];
 };
 
-LIST_HEAD(entry_list, entry);
-
 struct node {
-	LIST_ENTRY(node) in_bucket;
+	struct hash_link link; /* by id */
 	TAILQ_ENTRY(node) by_age;
-	struct entry_list entries;
-	uint64_t id, lookups;
+	LIST_HEAD(entry_list, entry) entries;
+	uint64_t lookups;
 	enum known_kind kind;
 	bool is_dir;
 	struct ledger_entry *saved; /* or NULL */
@@ -35,25 +33,15 @@ struct known {
 	uint64_t order;                         /* counts the lookups */
 	TAILQ_HEAD(node_queue, node) by_age[2]; /* of files, and directories; the latest first */
 	size_t count[2];
-	LIST_HEAD(node_list, node) nodes[BUCKETS];
-	struct entry_list entries[BUCKETS];
+	struct hash nodes, entries;
 };
-
-static struct node *find_node(const struct known *k, uint64_t id)
-{
-	struct node *n = LIST_FIRST(&k->nodes[id % BUCKETS]);
-
-	while (n && n->id != id)
-		n = LIST_NEXT(n, in_bucket);
-	return n;
-}
 
 static struct entry *find_entry(const struct known *k, uint64_t dir, struct bytes name)
 {
-	struct entry *e = LIST_FIRST(&k->entries[grant_name_hash(dir, name) % BUCKETS]);
+	struct entry *e = hash_find(&k->entries, grant_name_hash(dir, name));
 
 	while (e && (e->dir != dir || bytes_cmp(bytes_of(e->text, e->len), name)))
-		e = LIST_NEXT(e, in_bucket);
+		e = hash_find_next(&e->link);
 	return e;
 }
 
@@ -83,7 +71,7 @@ static struct node *remove_entry(struct known *k, struct entry *e)
 	if (!e)
 		return NULL;
 	n = e->node;
-	LIST_REMOVE(e, in_bucket);
+	hash_remove(&k->entries, &e->link);
 	LIST_REMOVE(e, in_node);
 	k->bytes -= sizeof *e + e->len;
 	free(e);
@@ -97,7 +85,7 @@ static void remove_node(struct known *k, struct node *n)
 		next = LIST_NEXT(e, in_node);
 		(void)remove_entry(k, e);
 	}
-	LIST_REMOVE(n, in_bucket);
+	hash_remove(&k->nodes, &n->link);
 	TAILQ_REMOVE(&k->by_age[n->is_dir], n, by_age);
 	k->count[n->is_dir]--;
 	k->bytes -= sizeof *n;
@@ -108,14 +96,13 @@ static void remove_node(struct known *k, struct node *n)
 /* n may be NULL. */
 static void add_entry(struct known *k, struct node *n, uint64_t dir, struct bytes name)
 {
-	const uint32_t bucket = grant_name_hash(dir, name) % BUCKETS;
 	struct entry *e = n && name.len <= KEY_NAME_MAX ? malloc(sizeof *e + name.len) : NULL;
 
 	if (!e)
 		return;
 	*e = (struct entry){.node = n, .dir = dir, .len = name.len};
 	memcpy(e->text, name.p, name.len);
-	LIST_INSERT_HEAD(&k->entries[bucket], e, in_bucket);
+	hash_add(&k->entries, &e->link, grant_name_hash(dir, name));
 	LIST_INSERT_HEAD(&n->entries, e, in_node);
 	k->bytes += sizeof *e + name.len;
 	save(n);
@@ -148,6 +135,8 @@ void known_free(struct known *k)
 		for (struct node *n = TAILQ_FIRST(&k->by_age[is_dir]); n; n = TAILQ_NEXT(n, by_age))
 			n->saved = NULL;
 	shrink(k, 0);
+	hash_fini(&k->nodes);
+	hash_fini(&k->entries);
 	mutex_fini(&k->mutex);
 	free(k);
 }
@@ -155,19 +144,18 @@ void known_free(struct known *k)
 /* Find or add the node, and make it the latest.  NULL: no memory. */
 static struct node *use_node(struct known *k, uint64_t id, bool is_dir, struct ledger_entry *saved)
 {
-	struct node *n = find_node(k, id);
+	struct node *n = hash_find(&k->nodes, id);
 
 	if (n) {
 		TAILQ_REMOVE(&k->by_age[n->is_dir], n, by_age);
 	} else if ((n = calloc(1, sizeof *n))) {
-		n->id = id;
 		n->is_dir = is_dir;
 		k->count[is_dir]++;
 		n->saved = saved || !ledger_is_open()
 				   ? saved
 				   : ledger_add(&(struct ledger_entry){.kind = LEDGER_KNOWN,
 								       .known.id = id});
-		LIST_INSERT_HEAD(&k->nodes[id % BUCKETS], n, in_bucket);
+		hash_add(&k->nodes, &n->link, id);
 		k->bytes += sizeof *n;
 	} else {
 		return NULL;
@@ -239,7 +227,7 @@ void known_forget(struct known *k, uint64_t id, uint64_t lookups)
 	if (!k)
 		return;
 	mutex_lock(&k->mutex);
-	n = find_node(k, id);
+	n = hash_find(&k->nodes, id);
 	if (n && n->lookups > lookups) {
 		n->lookups -= lookups;
 		save(n);
@@ -282,7 +270,7 @@ enum known_kind known_find(struct known *k, uint64_t id)
 	if (!k)
 		return KNOWN_NOT;
 	mutex_lock(&k->mutex);
-	n = find_node(k, id);
+	n = hash_find(&k->nodes, id);
 	kind = n ? n->kind : KNOWN_NOT;
 	mutex_unlock(&k->mutex);
 	return kind;
@@ -296,7 +284,7 @@ bool known_name_of(struct known *k, uint64_t id, struct known_name *out)
 	if (!k)
 		return false;
 	mutex_lock(&k->mutex);
-	n = find_node(k, id);
+	n = hash_find(&k->nodes, id);
 	e = n ? LIST_FIRST(&n->entries) : NULL;
 	if (e) {
 		out->dir = e->dir;
@@ -315,7 +303,7 @@ void known_drop_name(struct known *k, uint64_t id, const struct known_name *name
 		return;
 	mutex_lock(&k->mutex);
 	e = find_entry(k, name->dir, bytes_of(name->text, name->len));
-	if (e && e->node->id == id)
+	if (e && e->node->link.key == id)
 		(void)remove_entry(k, e);
 	mutex_unlock(&k->mutex);
 }
@@ -331,7 +319,7 @@ uint32_t known_latest(struct known *k, uint32_t most, uint64_t *ids)
 		const struct node *n = TAILQ_FIRST(&k->by_age[is_dir]);
 
 		for (uint32_t taken = 0; n && taken < most; n = TAILQ_NEXT(n, by_age), taken++)
-			ids[count++] = n->id;
+			ids[count++] = n->link.key;
 	}
 	mutex_unlock(&k->mutex);
 	return count;
