@@ -28,17 +28,18 @@ static uint32_t translate(uint32_t flags, enum notation from, enum notation to)
 	return out;
 }
 
-void fuse_op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned cmd, void *arg,
+void fuse_op_ioctl(fuse_req_t req, fuse_ino_t node, unsigned cmd, void *arg,
 		   struct fuse_file_info *fi, unsigned flags, const void *in, size_t in_len,
 		   size_t out_len)
 {
+	struct fuse_request *r = fuse_request_of(req, node);
 	bool get = cmd == FS_IOC_GETFLAGS || cmd == FS_IOC_FSGETXATTR;
 	bool set = cmd == FS_IOC_SETFLAGS || cmd == FS_IOC_FSSETXATTR;
 	enum notation as = cmd == FS_IOC_GETFLAGS || cmd == FS_IOC_SETFLAGS ? FLAGS : XFLAGS;
 	struct fsxattr x = {0}; /* both arguments begin with 32 bits of flags */
 	size_t len = as == FLAGS ? sizeof x.fsx_xflags : sizeof x;
-	struct vfs_call c = fuse_call_of(req);
-	struct vfs_attr a = {.id = ino};
+	struct vfs_call c = fuse_call_of(r);
+	struct vfs_attr a = {.id = r->raw.inode};
 	enum vs_err err = VS_ERR_NOTSUP;
 
 	(void)arg;
@@ -46,13 +47,13 @@ void fuse_op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned cmd, void *arg,
 	(void)flags;
 	if (set && in_len >= len) {
 		memcpy(&x, in, len);
-		if (snapdir_owns(ino))
+		if (snapdir_owns(r->raw.inode))
 			err = VS_ERR_ROFS;
 		else if (translate(x.fsx_xflags, as, as) == x.fsx_xflags && !x.fsx_projid &&
 			 !x.fsx_extsize && !x.fsx_cowextsize)
-			err = vfs_set_flags(fuse_fs_of(req), &c, ino,
+			err = vfs_set_flags(r->fs, &c, r->raw.inode,
 					    translate(x.fsx_xflags, as, STORED));
-		fuse_answer_name(req, &c, err, LATER_IOCTL, &a);
+		fuse_answer_name(r, &c, err, LATER_IOCTL, &a);
 		return;
 	}
 	if (!get || out_len < len) {
@@ -60,7 +61,7 @@ void fuse_op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned cmd, void *arg,
 		return;
 	}
 	/* The flags have no effect in a snapshot, and read as unset. */
-	err = snapdir_owns(ino) ? VS_OK : vfs_getattr(fuse_fs_of(req), ino, &a);
+	err = snapdir_owns(r->raw.inode) ? VS_OK : vfs_getattr(r->fs, r->raw.inode, &a);
 	if (err) {
 		fuse_reply_vs(req, err);
 		return;

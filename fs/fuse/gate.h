@@ -6,6 +6,11 @@
  * after the timeout.  Without a leader, the attributes of the mount point itself come from the
  * local replica after a second, so that df and umount work.
  *
+ * The last worker stays free to read the device, because all others may be waiting for a mount that
+ * is itself waiting for this one's backlog (backlog.h).  So it serves only write-backs and
+ * interrupts, and waits with any other request for another worker.  While a marker is on its way,
+ * it instead puts such requests into the *overflow* and reads on.  The others serve those first.
+ *
  * Thread rule: gate_serve from any worker between start and stop.
  */
 #ifndef VS_FS_GATE_H
@@ -20,7 +25,7 @@ enum vs_err VS_MUST_USE gate_start(struct fuse_glue *glue, struct gate **out);
 /* Fail the requests that wait, and those that would. */
 void gate_close(struct gate *g);
 void gate_stop(struct gate *g);
-/* Serve the request now or later; b is borrowed for the call. */
-void gate_serve(struct gate *g, const struct rawreq *raw, const struct fuse_buf *b);
+/* Serve and end the request, now or later; r is borrowed for the call. */
+void gate_serve(struct gate *g, struct fuse_request *r);
 
 #endif

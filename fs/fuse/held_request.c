@@ -1,7 +1,6 @@
 #include "fs/fuse/held_request.h"
 
 #include "fs/coherence/notify.h"
-#include "fs/fuse/async_call.h"
 #include "fs/fuse/journal.h"
 #include "fs/record/capability.h"
 #include "fs/record/delegation.h"
@@ -28,30 +27,24 @@ struct retry {
 };
 
 struct held_requests {
-	const struct fuse_glue *glue;
 	_Atomic size_t bytes;
 	struct mutex mutex;
 	struct retry retries[RETRIES]; /* by caller */
 };
 
 struct held_request {
+	struct fuse_request request;
 	struct held_requests *all;
-	struct rawreq raw;
 	struct operands awaits;
 	bool is_retry;
-	uint64_t since_ns;
-	size_t len;
-	uint64_t bytes[];
 };
 
-struct held_requests *held_requests_new(const struct fuse_glue *glue)
+struct held_requests *held_requests_new(void)
 {
 	struct held_requests *all = calloc(1, sizeof *all);
 
-	if (all) {
-		all->glue = glue;
+	if (all)
 		mutex_init(&all->mutex);
-	}
 	return all;
 }
 
@@ -69,9 +62,7 @@ void held_requests_free(struct held_requests *all)
 
 static bool locks_directory(const struct rawreq *raw)
 {
-	return raw->opcode == FUSE_UNLINK || raw->opcode == FUSE_RMDIR ||
-	       raw->opcode == FUSE_RENAME || raw->opcode == FUSE_RENAME2 ||
-	       raw->opcode == FUSE_LINK;
+	return raw->kind.effect == RAWREQ_RELINKS;
 }
 
 /* Others wait for a write-back.  Without a leader, the search itself could wait. */
@@ -89,9 +80,8 @@ static uint64_t find(struct fs *fs, uint64_t dir, const char *name)
 }
 
 static struct operands foreign_operands(const struct fuse_glue *g, const struct rawreq *raw,
-					const struct fuse_buf *b)
+					const char *arg)
 {
-	const char *arg = rawreq_name(b->mem);
 	struct operands o = {{0}};
 	uint64_t node; /* the first field of fuse_link_in, fuse_rename_in and fuse_rename2_in */
 
@@ -153,17 +143,18 @@ static bool end_retry(struct held_requests *all, uint32_t caller, struct operand
 /* Returns an errno, or 0 if the request is to be served. */
 static int await_operands(const struct held_request *r)
 {
-	struct fs *fs = r->all->glue->fs;
-	const bool may_retry = locks_directory(&r->raw) && !r->is_retry && r->raw.caller &&
-			       !journal_is_repeated(r->raw.unique);
+	const struct rawreq *raw = &r->request.raw;
+	struct fs *fs = r->request.fs;
+	const bool may_retry = locks_directory(raw) && !r->is_retry && raw->caller &&
+			       !(r->request.slot && r->request.slot->is_repeated);
 	enum vs_err err = VS_OK;
 
 	for (uint32_t n = 0; n < OPERANDS && !err; n++) {
 		if (r->is_retry) {
 			err = delegation_recall(fs, r->awaits.id[n]);
 		} else if (may_retry && delegation_is_withheld(fs, r->awaits.id[n]) &&
-			   begin_retry(r->all, r->raw.caller, r->awaits)) {
-			notify_attributes(fs, r->raw.inode);
+			   begin_retry(r->all, raw->caller, r->awaits)) {
+			notify_attributes(fs, raw->inode);
 			return ESTALE;
 		}
 	}
@@ -172,65 +163,43 @@ static int await_operands(const struct held_request *r)
 
 /* --- serving --- */
 
-static bool serve_apart(const void *arg)
+static void serve_apart(void *item)
 {
-	struct held_request *r = *(struct held_request *const *)arg;
-	struct held_requests *all = r->all;
-	const size_t bytes = STACK_BYTES + r->len;
-	int error;
+	struct held_request *h = item;
+	const int error = await_operands(h);
 
-	fuse_ops_begin(&r->raw, r->since_ns);
-	error = await_operands(r);
 	if (error)
-		fuse_reply_raw(all->glue, &r->raw, error);
+		fuse_reply_raw(&h->request, error);
 	else
-		fuse_ops_serve(all->glue, &(struct fuse_buf){.mem = r->bytes, .size = r->len});
-	fuse_ops_end(all->glue->fs);
-	fs_leave(all->glue->fs);
-	free(r);
-	all->bytes -= bytes;
-	return true;
+		fuse_request_serve(&h->request);
+	h->all->bytes -= STACK_BYTES + h->request.len;
 }
 
 /* False: there is no thread for it. */
-static bool set_apart(const struct held_request *head, const struct fuse_buf *b)
+static bool set_apart(struct fuse_request *r, const struct held_request *h)
 {
-	struct held_requests *all = head->all;
-	const size_t bytes = STACK_BYTES + b->size;
-	struct held_request *r = atomic_fetch_add(&all->bytes, bytes) + bytes <= BYTES_MAX
-					 ? malloc(sizeof *r + b->size)
-					 : NULL;
+	const size_t bytes = STACK_BYTES + r->len;
 
-	if (r && fs_enter(all->glue->fs)) {
-		*r = *head;
-		r->since_ns = fuse_ops_defer().began_ns;
-		r->len = b->size;
-		memcpy(r->bytes, b->mem, b->size);
-		if (async_call_run(serve_apart, &r, sizeof(struct held_request *), 0) !=
-		    ASYNC_CALL_NOT_RUN)
-			return true;
-		fuse_ops_begin(&r->raw, r->since_ns);
-		fs_leave(all->glue->fs);
-	}
-	free(r);
-	all->bytes -= bytes;
+	if (atomic_fetch_add(&h->all->bytes, bytes) + bytes <= BYTES_MAX &&
+	    fuse_request_set_apart(r, h, sizeof *h, serve_apart))
+		return true;
+	h->all->bytes -= bytes;
 	return false;
 }
 
-void held_requests_serve(struct held_requests *all, const struct rawreq *raw,
-			 const struct fuse_buf *b, bool may_wait)
+void held_requests_serve(struct held_requests *all, struct fuse_request *r, bool may_wait)
 {
-	struct held_request r = {.all = all, .raw = *raw};
+	const struct rawreq *raw = &r->raw;
+	struct held_request h = {.all = all};
 	bool is_held = false;
 
 	if (raw->opcode == FUSE_GETATTR || locks_directory(raw))
-		is_held = r.is_retry = end_retry(all, raw->caller, &r.awaits);
-	if (!is_held && (!may_wait || locks_directory(raw)) &&
-	    can_meet_holder(all->glue->fs, raw)) {
-		r.awaits = foreign_operands(all->glue, raw, b);
-		is_held = r.awaits.id[0] || r.awaits.id[1] ||
-			  (!may_wait && is_held_elsewhere(all->glue->fs, raw->inode));
+		is_held = h.is_retry = end_retry(all, raw->caller, &h.awaits);
+	if (!is_held && (!may_wait || locks_directory(raw)) && can_meet_holder(r->fs, raw)) {
+		h.awaits = foreign_operands(r->glue, raw, rawreq_name(r->bytes));
+		is_held = h.awaits.id[0] || h.awaits.id[1] ||
+			  (!may_wait && is_held_elsewhere(r->fs, raw->inode));
 	}
-	if (!is_held || !set_apart(&r, b))
-		fuse_ops_serve(all->glue, b);
+	if (!is_held || !set_apart(r, &h))
+		fuse_request_serve(r);
 }

@@ -19,14 +19,13 @@
 
 struct held_requests;
 
-struct held_requests *held_requests_new(const struct fuse_glue *glue); /* NULL: out of memory */
+struct held_requests *held_requests_new(void); /* NULL: out of memory */
 /* Waits for their threads.  all may be NULL. */
 void held_requests_free(struct held_requests *all);
 /*
- * fuse_ops_serve for an admitted request, now or in another thread.  may_wait: enough other threads
- * are free.  b is borrowed for the call.
+ * fuse_request_serve for an admitted request, now or in another thread.  may_wait: enough other
+ * threads are free.  r is borrowed for the call.
  */
-void held_requests_serve(struct held_requests *all, const struct rawreq *raw,
-			 const struct fuse_buf *b, bool may_wait);
+void held_requests_serve(struct held_requests *all, struct fuse_request *r, bool may_wait);
 
 #endif

@@ -20,10 +20,10 @@
 struct inode_lock;
 
 /*
- * req has had no effect yet, so the next worker may repeat it.  Returns without the lock if the
+ * r has had no effect yet, so the next worker may repeat it.  Returns without the lock if the
  * file has no appender, or if it cannot get it soon.  The result may be NULL.
  */
-struct inode_lock *inode_lock_take(fuse_req_t req, struct inode *i);
+struct inode_lock *inode_lock_take(struct fuse_request *r, struct inode *i);
 void inode_lock_release(struct inode_lock *l);
 /* For vfs_notify.probe_lock.  It needs CAP_DAC_READ_SEARCH. */
 bool inode_lock_probe(void *glue, uint64_t dir, const struct vs_cancel *cancel);

@@ -28,7 +28,8 @@ struct journal_slot {
 	uint32_t next;        /* in a list of the present worker: its index + 1, or 0 */
 	uint16_t body;        /* its index + 1, or 0 */
 	uint8_t repeats;      /* that count against it */
-	bool is_repeated, is_unrepeatable;
+	bool is_repeated;     /* an earlier worker has had it */
+	bool is_unrepeatable; /* it would be idempotent, but may have had an effect that is not */
 	/* enum ledger_progress.  A killed thread can still take a request, but never begins it. */
 	_Atomic uint8_t progress;
 };
@@ -62,7 +63,7 @@ void journal_refuse(uint32_t wait_ms);
 /* From now on that leaves the requests to repeat, because the resumed state counts on them. */
 void journal_keep_inherited(void);
 
-/* For struct fuse_custom_io.  The requests to repeat are read first. */
+/* For struct fuse_custom_io.  The requests to repeat are read first.  Writing needs no journal. */
 ssize_t journal_read(int fd, void *buf, size_t len, void *unused);
 ssize_t journal_write(int fd, struct iovec *iov, int count, void *unused);
 /*
@@ -71,18 +72,14 @@ ssize_t journal_write(int fd, struct iovec *iov, int count, void *unused);
  */
 void journal_close_descriptors(void);
 
-/* Its enum ledger_progress, until that request is answered.  NULL: the next worker needs none. */
-_Atomic uint8_t *journal_progress(uint64_t unique);
+/* The slot of a request until its reply.  NULL, which the next three accept: it has none. */
+struct journal_slot *journal_find(uint64_t unique);
+/* Its enum ledger_progress.  NULL: the next worker needs none. */
+_Atomic uint8_t *journal_progress(struct journal_slot *s);
 /* Whether that request needs decision_begin. */
-bool journal_is_decided(uint64_t unique);
+bool journal_is_decided(const struct journal_slot *s);
 /* Whether an earlier worker has applied its decisive transaction. */
-bool journal_is_applied(uint64_t unique);
-/* Whether an earlier worker has had that request. */
-bool journal_is_repeated(uint64_t unique);
-/* That request, which would be idempotent, is about to have an effect that is not. */
-void journal_forbid_repetition(uint64_t unique);
-/* For a request that waits before it has had any effect. */
-void journal_note_begun(uint64_t unique, bool has_begun);
+bool journal_is_applied(const struct journal_slot *s);
 
 /*
  * Read no more requests, and wait until no change is unanswered.  False: that

@@ -20,8 +20,8 @@
 #define OWN_NAME_DIR ((UINT64_C(1) << RAWREQ_VIEW_SHIFT) - 1)
 
 /* Answer a LOOKUP if it is of that directory, or in it. */
-bool own_name_lookup(fuse_req_t req, uint64_t parent, const char *name);
+bool own_name_lookup(struct fuse_request *r, uint64_t parent, const char *name);
 /* Answer a GETATTR of that directory. */
-void own_name_getattr(fuse_req_t req);
+void own_name_getattr(struct fuse_request *r);
 
 #endif

@@ -58,7 +58,7 @@ size_t rawreq_init(const void *req, size_t len, bool shared, bool idmap, void *o
 	memcpy(&in, (const uint8_t *)req + sizeof head, len < sizeof in ? len : sizeof in);
 	if (head.opcode != FUSE_INIT || in.major != FUSE_KERNEL_VERSION || in.minor < MINOR_MIN)
 		return 0;
-	*kernel = (struct rawreq_kernel){.major = in.major, .minor = in.minor, .flags = in.flags};
+	kernel->minor = in.minor;
 	init.major = FUSE_KERNEL_VERSION;
 	init.minor = MINOR;
 	init.max_readahead = in.max_readahead;
@@ -113,84 +113,63 @@ static bool names_itself(const uint8_t *name, size_t len)
 	return len >= 2 && name[0] == '.' && (!name[1] || (len >= 3 && name[1] == '.' && !name[2]));
 }
 
-static enum rawreq_needs needs(uint32_t opcode, const uint8_t *arg, size_t len)
-{
-	switch (opcode) {
-	case FUSE_LOOKUP:
-		return names_itself(arg, len) ? RAWREQ_ALL : RAWREQ_ENTRY;
-	case FUSE_GETATTR:
-	case FUSE_READLINK:
-	case FUSE_GETXATTR:
-	case FUSE_LISTXATTR:
-	case FUSE_READDIR:
-	case FUSE_READDIRPLUS:
-	case FUSE_GETLK:
-	case FUSE_LSEEK:
-	case FUSE_IOCTL:
-		return RAWREQ_OBJECT;
-	case FUSE_OPEN:
-		return RAWREQ_CHECKED;
-	case FUSE_CREATE:
-	case FUSE_MKNOD:
-	case FUSE_MKDIR:
-	case FUSE_SYMLINK:
-	case FUSE_LINK:
-	case FUSE_UNLINK:
-	case FUSE_RMDIR:
-	case FUSE_RENAME:
-	case FUSE_RENAME2:
-	case FUSE_FALLOCATE:
-	case FUSE_COPY_FILE_RANGE:
-	case FUSE_FSYNC:
-	case FUSE_SETLK:
-	case FUSE_SETLKW:
-	case FUSE_SETATTR:
-	case FUSE_SETXATTR:
-	case FUSE_REMOVEXATTR:
-		return RAWREQ_LEADER;
-	default:
-		return RAWREQ_NOTHING;
-	}
-}
+static const struct rawreq_kind kinds[] = {
+	[FUSE_LOOKUP] = {OPSTATS_LOOKUP, RAWREQ_ENTRY, RAWREQ_READS, 0},
+	[FUSE_GETATTR] = {OPSTATS_GETATTR, RAWREQ_OBJECT, RAWREQ_READS, 0},
+	[FUSE_READLINK] = {OPSTATS_OTHER, RAWREQ_OBJECT, RAWREQ_READS, 0},
+	[FUSE_GETXATTR] = {OPSTATS_XATTR, RAWREQ_OBJECT, RAWREQ_READS, 0},
+	[FUSE_LISTXATTR] = {OPSTATS_XATTR, RAWREQ_OBJECT, RAWREQ_READS, 0},
+	[FUSE_STATFS] = {OPSTATS_OTHER, RAWREQ_NOTHING, RAWREQ_READS, 0},
+	[FUSE_OPENDIR] = {OPSTATS_LIST, RAWREQ_NOTHING, RAWREQ_READS, 0},
+	[FUSE_READDIR] = {OPSTATS_LIST, RAWREQ_OBJECT, RAWREQ_READS, 0},
+	[FUSE_READDIRPLUS] = {OPSTATS_LIST, RAWREQ_OBJECT, RAWREQ_READS, 0},
+	[FUSE_READ] = {OPSTATS_READ, RAWREQ_NOTHING, RAWREQ_READS, 0},
+	[FUSE_LSEEK] = {OPSTATS_OTHER, RAWREQ_OBJECT, RAWREQ_READS, 0},
+	[FUSE_GETLK] = {OPSTATS_OTHER, RAWREQ_OBJECT, RAWREQ_READS, 0},
+	[FUSE_SETLK] = {OPSTATS_OTHER, RAWREQ_LEADER, RAWREQ_READS, 0},
+	[FUSE_SETLKW] = {OPSTATS_OTHER, RAWREQ_LEADER, RAWREQ_READS, 0},
+	/* These fail by themselves if the data that they were to commit is gone. */
+	[FUSE_FLUSH] = {OPSTATS_CLOSE, RAWREQ_NOTHING, RAWREQ_READS, RAWREQ_SUCCEEDS},
+	[FUSE_FSYNC] = {OPSTATS_FSYNC, RAWREQ_LEADER, RAWREQ_READS, RAWREQ_SUCCEEDS},
+	[FUSE_FSYNCDIR] = {OPSTATS_FSYNC, RAWREQ_NOTHING, RAWREQ_READS, 0},
+	[FUSE_OPEN] = {OPSTATS_OPEN, RAWREQ_CHECKED, RAWREQ_CHANGES, 0},
+	[FUSE_WRITE] = {OPSTATS_WRITE, RAWREQ_NOTHING, RAWREQ_CHANGES, 0},
+	[FUSE_FALLOCATE] = {OPSTATS_OTHER, RAWREQ_LEADER, RAWREQ_CHANGES, 0},
+	/* After EXDEV the kernel copies the data itself. */
+	[FUSE_COPY_FILE_RANGE] = {OPSTATS_OTHER, RAWREQ_LEADER, RAWREQ_CHANGES, EXDEV},
+	[FUSE_SETATTR] = {OPSTATS_SETATTR, RAWREQ_LEADER, RAWREQ_CHANGES, EROFS},
+	[FUSE_SETXATTR] = {OPSTATS_XATTR, RAWREQ_LEADER, RAWREQ_CHANGES, EROFS},
+	[FUSE_REMOVEXATTR] = {OPSTATS_XATTR, RAWREQ_LEADER, RAWREQ_CHANGES, EROFS},
+	[FUSE_IOCTL] = {OPSTATS_OTHER, RAWREQ_OBJECT, RAWREQ_CHANGES, 0},
+	[FUSE_CREATE] = {OPSTATS_CREATE, RAWREQ_LEADER, RAWREQ_MAKES, EROFS},
+	[FUSE_MKNOD] = {OPSTATS_MAKE, RAWREQ_LEADER, RAWREQ_MAKES, EROFS},
+	[FUSE_MKDIR] = {OPSTATS_MAKE, RAWREQ_LEADER, RAWREQ_MAKES, EROFS},
+	[FUSE_SYMLINK] = {OPSTATS_MAKE, RAWREQ_LEADER, RAWREQ_MAKES, EROFS},
+	[FUSE_LINK] = {OPSTATS_MAKE, RAWREQ_LEADER, RAWREQ_RELINKS, EROFS},
+	[FUSE_UNLINK] = {OPSTATS_REMOVE, RAWREQ_LEADER, RAWREQ_RELINKS, EROFS},
+	[FUSE_RMDIR] = {OPSTATS_REMOVE, RAWREQ_LEADER, RAWREQ_RELINKS, 0},
+	[FUSE_RENAME] = {OPSTATS_RENAME, RAWREQ_LEADER, RAWREQ_RELINKS, 0},
+	[FUSE_RENAME2] = {OPSTATS_RENAME, RAWREQ_LEADER, RAWREQ_RELINKS, 0},
+	/* Nobody waits for these, so they are not counted. */
+	[FUSE_RELEASE] = {OPSTATS_KINDS, RAWREQ_NOTHING, RAWREQ_RELEASES, RAWREQ_SUCCEEDS},
+	[FUSE_RELEASEDIR] = {OPSTATS_KINDS, RAWREQ_NOTHING, RAWREQ_RELEASES, 0},
+	[FUSE_FORGET] = {OPSTATS_KINDS, RAWREQ_NOTHING, RAWREQ_TELLS, 0},
+	[FUSE_BATCH_FORGET] = {OPSTATS_KINDS, RAWREQ_NOTHING, RAWREQ_TELLS, 0},
+	[FUSE_INTERRUPT] = {OPSTATS_KINDS, RAWREQ_NOTHING, RAWREQ_TELLS, 0},
+	[FUSE_NOTIFY_REPLY] = {OPSTATS_KINDS, RAWREQ_NOTHING, RAWREQ_TELLS, 0},
+};
 
-bool rawreq_snapshot_reply(uint32_t opcode, int *error)
+struct rawreq_kind rawreq_kind_of(uint32_t opcode)
 {
-	switch (opcode) {
-	case FUSE_FLUSH:
-	case FUSE_FSYNC:
-	case FUSE_RELEASE:
-		*error = 0;
-		return true;
-	case FUSE_COPY_FILE_RANGE: /* the kernel then copies the data itself */
-		*error = EXDEV;
-		return true;
-	case FUSE_CREATE:
-	case FUSE_LINK:
-	case FUSE_MKDIR:
-	case FUSE_MKNOD:
-	case FUSE_REMOVEXATTR:
-	case FUSE_SETATTR:
-	case FUSE_SETXATTR:
-	case FUSE_SYMLINK:
-	case FUSE_UNLINK:
-		*error = EROFS;
-		return true;
-	default:
-		return false;
-	}
+	static const struct rawreq_kind other = {OPSTATS_OTHER, RAWREQ_NOTHING, RAWREQ_CHANGES, 0};
+
+	return opcode < sizeof kinds / sizeof *kinds && kinds[opcode].effect ? kinds[opcode]
+									     : other;
 }
 
 const char *rawreq_name(const void *req)
 {
 	return (const char *)req + sizeof(struct fuse_in_header);
-}
-
-void rawreq_error(uint64_t unique, int eno, void *out)
-{
-	struct fuse_out_header h = {.len = sizeof h, .error = -eno, .unique = unique};
-
-	_Static_assert(sizeof h == RAWREQ_ERROR_LEN, "linux/fuse.h");
-	memcpy(out, &h, sizeof h);
 }
 
 void rawreq_marker(uint64_t unique, uint64_t node, void *out)
@@ -263,15 +242,18 @@ void rawreq_take(void *req, size_t *len, uint64_t root, struct rawreq *out)
 	head.opcode = rawreq_base_opcode(head.opcode);
 	out->inode = rawreq_object_of(root, head.nodeid);
 	out->view = rawreq_view_of(head.nodeid);
-	head.nodeid = out->inode;
 	memcpy(req, &head, sizeof head);
 	out->opcode = head.opcode;
 	out->unique = head.unique;
 	out->caller = head.pid;
-	out->needs = needs(head.opcode, (const uint8_t *)req + sizeof head, *len - sizeof head);
+	out->kind = rawreq_kind_of(head.opcode);
 	out->mount_point =
 		out->inode == root && (head.opcode == FUSE_GETATTR || head.opcode == FUSE_GETXATTR);
 	switch (head.opcode) {
+	case FUSE_LOOKUP:
+		if (names_itself((const uint8_t *)req + sizeof head, *len - sizeof head))
+			out->kind.needs = RAWREQ_ALL;
+		break;
 	case FUSE_GETATTR:
 		argument(req, *len, &a.getattr, sizeof a.getattr);
 		out->handle = a.getattr.getattr_flags & FUSE_GETATTR_FH ? a.getattr.fh : 0;
@@ -314,12 +296,6 @@ void rawreq_take(void *req, size_t *len, uint64_t root, struct rawreq *out)
 	case FUSE_COPY_FILE_RANGE:
 		/* the kernel leaves it to us and does not say who has CAP_FSETID */
 		out->kill_priv = head.uid != 0;
-		break;
-	case FUSE_FORGET:
-	case FUSE_BATCH_FORGET:
-	case FUSE_RELEASE:
-	case FUSE_RELEASEDIR:
-		out->ends = true;
 		break;
 	default:
 		break;

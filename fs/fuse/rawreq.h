@@ -9,9 +9,7 @@
 #ifndef VS_FS_RAWREQ_H
 #define VS_FS_RAWREQ_H
 
-#include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
+#include "fs/state/opstats.h"
 
 #define RAWREQ_MAX_WRITE (1u << 20)
 /* Reads that wait for the bucket count too.  The kernel holds back further background requests. */
@@ -19,7 +17,7 @@
 #define RAWREQ_INIT_ANSWER_MAX 128u
 
 struct rawreq_kernel {
-	uint32_t major, minor, flags;
+	uint32_t minor;
 	bool direct_mmap; /* files that are read past the page cache can be mapped */
 };
 
@@ -73,7 +71,28 @@ enum rawreq_needs {
 	RAWREQ_ALL,     /* everything is up to date */
 };
 
-/* What libfuse leaves out of the request of this thread. */
+enum rawreq_effect {
+	RAWREQ_READS = 1, /* it can always be served again */
+	RAWREQ_CHANGES,
+	RAWREQ_MAKES,    /* a new object and its name, in one transaction */
+	RAWREQ_RELINKS,  /* changes names of existing objects, likewise */
+	RAWREQ_RELEASES, /* a handle; it is not asked again when it fails */
+	RAWREQ_TELLS,    /* it takes no reply */
+};
+
+#define RAWREQ_SUCCEEDS (-1)
+
+/* What all requests with one opcode have in common. */
+struct rawreq_kind {
+	enum opstats_kind counts_as;
+	enum rawreq_needs needs;
+	enum rawreq_effect effect;
+	int in_snapshot; /* its answer there: an errno or RAWREQ_SUCCEEDS; 0 if that depends */
+};
+
+struct rawreq_kind rawreq_kind_of(uint32_t opcode);
+
+/* What libfuse leaves out of a request. */
 struct rawreq {
 	bool kill_priv;     /* OPEN, CREATE, WRITE, SETATTR: clear suid and sgid */
 	bool acl_kill_sgid; /* SETXATTR */
@@ -87,9 +106,8 @@ struct rawreq {
 	uint64_t handle;     /* GETATTR: of a read or seek; else 0 */
 	uint64_t interrupts; /* INTERRUPT: which request */
 	uint64_t found;      /* LOOKUP: the object that the gate has seen under the name; or 0 */
-	enum rawreq_needs needs;
+	struct rawreq_kind kind;
 	bool mount_point; /* asks for the attributes of the root */
-	bool ends;        /* gives something up, and is not asked again when it fails */
 	bool tmpfile;     /* TMPFILE, which looks like CREATE to libfuse */
 	bool statx;       /* STATX, which looks like GETATTR */
 };
@@ -101,19 +119,11 @@ uint32_t rawreq_base_opcode(uint32_t opcode);
  * Note the flags of a request in memory and bring it into the form that
  * libfuse expects (SETXATTR gets its short header back).  Requests it does not
  * know become the ones they are variants of.  *len may shrink, or grow by 8 for a SYNCFS.
- * The node id in the header becomes an object id.
  */
 void rawreq_take(void *req, size_t *len, uint64_t root, struct rawreq *out);
 
-/* Whether such a request always has the same answer within a snapshot: *error, an errno or 0. */
-bool rawreq_snapshot_reply(uint32_t opcode, int *error);
-
 /* The name in a LOOKUP. */
 const char *rawreq_name(const void *req);
-
-#define RAWREQ_ERROR_LEN 16u
-/* The answer "errno eno" to request unique. */
-void rawreq_error(uint64_t unique, int eno, void *out);
 
 #define RAWREQ_MARKER_LEN 48u
 /* The notification that has the kernel queue an empty request `unique` for a regular file. */

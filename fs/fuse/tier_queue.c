@@ -7,6 +7,8 @@
 #include "fs/record/record.h"
 
 #include <errno.h>
+#include <linux/fuse.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <sys/queue.h>
 
@@ -17,13 +19,12 @@
 #define DATA_BYTES_MAX (8u << 20)
 
 struct entry {
+	struct fuse_request request;
+	struct tier_queue_request io;
 	TAILQ_ENTRY(entry) link;
-	struct tier_queue_request request;
-	struct rawreq raw;
-	uint64_t since_ns, due_ms;
+	uint64_t due_ms;
 	bool was_repeated;
-	size_t len;
-	char data[];
+	size_t data_len;
 };
 
 struct tier_queue {
@@ -37,43 +38,47 @@ struct tier_queue {
 	bool closed;
 };
 
-static _Thread_local uint32_t nonblock_ms;
-static _Thread_local const struct vfs_handle *nonblocking_handle;
+/* The tier and the client library call back without an argument (caller.h). */
+static _Thread_local struct {
+	const struct fuse_request *r;
+	const struct tier_queue_request *t;
+} attempting;
+
+static bool has_ended(const struct rawreq *raw)
+{
+	/* Read-ahead outlives the process that caused it. */
+	return raw->caller && raw->opcode == FUSE_READ && raw->fills_pages &&
+	       kill((pid_t)raw->caller, 0) && errno == ESRCH;
+}
+
+bool caller_has_ended(void)
+{
+	return attempting.r && has_ended(&attempting.r->raw);
+}
 
 uint32_t caller_nonblock_ms(void)
 {
-	return nonblock_ms && !(nonblocking_handle && nonblocking_handle->inode->rebasing)
-		       ? nonblock_ms
-		       : 0;
+	const struct tier_queue_request *t = attempting.t;
+
+	return t && !(t->handle && t->handle->inode->rebasing) ? t->nonblock_ms : 0;
 }
 
-bool tier_queue_set_nonblock(uint32_t ms)
-{
-	const bool was_nonblocking = nonblock_ms;
-
-	nonblock_ms = ms;
-	return was_nonblocking;
-}
-
-static bool attempt(const struct tier_queue_request *r, uint32_t ms)
+static bool attempt(struct fuse_request *r, struct tier_queue_request *t, uint32_t nonblock_ms)
 {
 	bool answered;
 
-	nonblocking_handle = r->handle;
-	nonblock_ms = ms;
-	answered = r->attempt(r);
-	nonblock_ms = 0;
+	t->nonblock_ms = nonblock_ms;
+	attempting.r = r;
+	attempting.t = t;
+	answered = t->attempt(r, t);
+	attempting.r = NULL;
+	attempting.t = NULL;
 	return answered;
-}
-
-static uint64_t now_ms(void)
-{
-	return clock_mono_ns() / 1000000;
 }
 
 static uint32_t age_ms(const struct entry *e)
 {
-	const uint64_t ms = now_ms() - e->since_ns / 1000000 + 1;
+	const uint64_t ms = clock_mono_ms() - e->request.op.began_ns / 1000000 + 1;
 
 	return ms < UINT32_MAX ? (uint32_t)ms : UINT32_MAX;
 }
@@ -83,20 +88,19 @@ static bool retry(struct tier_queue *s, struct entry *e, bool waits)
 {
 	bool answered;
 
-	fuse_ops_begin(&e->raw, e->since_ns);
-	if (!e->len && caller_has_ended()) {
+	if (has_ended(&e->request.raw)) {
 		fuse_reply_err(e->request.req, EINTR);
 		return true;
 	}
 	if (!fs_enter(s->fs))
 		return false;
 	/* Its time may be over, which only a non-blocking attempt finds out. */
-	answered = (!waits || e->was_repeated) && attempt(&e->request, age_ms(e));
+	answered = (!waits || e->was_repeated) && attempt(&e->request, &e->io, age_ms(e));
 	if (!answered && waits)
-		answered = attempt(&e->request, 0);
+		answered = attempt(&e->request, &e->io, 0);
 	e->was_repeated = true;
 	if (answered)
-		fuse_ops_end(s->fs);
+		fuse_request_end(&e->request);
 	fs_leave(s->fs);
 	return answered;
 }
@@ -106,8 +110,8 @@ static void insert(struct tier_queue *s, struct entry *e) REQUIRES(s->mutex)
 	const uint32_t pause_ms = PAUSE_MIN_MS + age_ms(e) / 4;
 	struct entry *older = TAILQ_LAST(&s->entries, entries);
 
-	e->due_ms = now_ms() + (pause_ms < PAUSE_MAX_MS ? pause_ms : PAUSE_MAX_MS);
-	while (older && older->since_ns > e->since_ns)
+	e->due_ms = clock_mono_ms() + (pause_ms < PAUSE_MAX_MS ? pause_ms : PAUSE_MAX_MS);
+	while (older && older->request.op.began_ns > e->request.op.began_ns)
 		older = TAILQ_PREV(older, entries, link);
 	if (older)
 		TAILQ_INSERT_AFTER(&s->entries, older, e, link);
@@ -150,7 +154,7 @@ static void serve_entry(struct tier_queue *s, struct entry *e, bool waits) REQUI
 	thread_pool_end_work(&s->pool);
 	s->waiters -= waits;
 	if (answered) {
-		s->data_bytes -= e->len;
+		s->data_bytes -= e->data_len;
 		free(e);
 	} else {
 		insert(s, e);
@@ -167,7 +171,7 @@ static void tier_queue_main(void *arg, uint32_t number, void *memory) NO_TSA
 	while (!s->closed) {
 		const bool waits = s->waiters < WAITERS_MAX;
 		struct entry *e = waits ? TAILQ_FIRST(&s->entries) : next_due(s);
-		const uint64_t now = now_ms();
+		const uint64_t now = clock_mono_ms();
 
 		if (e && (waits || e->due_ms <= now))
 			serve_entry(s, e, waits);
@@ -179,23 +183,16 @@ static void tier_queue_main(void *arg, uint32_t number, void *memory) NO_TSA
 }
 
 /* False: memory or threads are short. */
-static bool enqueue(struct tier_queue *s, const struct tier_queue_request *r)
+static bool enqueue(struct tier_queue *s, struct fuse_request *r,
+		    const struct tier_queue_request *t)
 {
-	const size_t len = r->data ? r->size : 0;
+	const size_t len = r->raw.opcode == FUSE_WRITE ? t->size : 0;
 	struct entry *e = NULL;
 
 	mutex_lock(&s->mutex);
 	if (s->data_bytes + len <= DATA_BYTES_MAX && wake(s))
-		e = malloc(sizeof *e + len);
+		e = fuse_request_keep(r, &(struct entry){.io = *t, .data_len = len}, sizeof *e);
 	if (e) {
-		const struct opstats_op op = fuse_ops_defer();
-
-		*e = (struct entry){.request = *r,
-				    .raw = *fuse_ops_request(),
-				    .since_ns = op.began_ns ? op.began_ns : clock_mono_ns(),
-				    .len = len};
-		if (len)
-			e->request.data = memcpy(e->data, r->data, len);
 		s->data_bytes += len;
 		insert(s, e);
 	}
@@ -203,12 +200,10 @@ static bool enqueue(struct tier_queue *s, const struct tier_queue_request *r)
 	return e != NULL;
 }
 
-void tier_queue_serve(const struct tier_queue_request *r)
+void tier_queue_serve(struct fuse_request *r, struct tier_queue_request *t)
 {
-	struct tier_queue *s = fuse_glue_of(r->req)->tier_queue;
-
-	if (!attempt(r, 1) && !enqueue(s, r))
-		(void)attempt(r, 0);
+	if (!attempt(r, t, 1) && !enqueue(r->glue->tier_queue, r, t))
+		(void)attempt(r, t, 0);
 }
 
 enum vs_err tier_queue_new(struct fs *fs, struct tier_queue **out)

@@ -3,7 +3,6 @@
 #include "engine/base/clock.h"
 #include "engine/store/keys.h"
 
-#include <linux/fuse.h>
 #include <stdlib.h>
 
 #define NS_PER_S UINT64_C(1000000000)
@@ -23,47 +22,6 @@ const char *opstats_name(enum opstats_kind kind)
 		return "S3 request";
 	vs_assert(kind < OPSTATS_KINDS);
 	return names[kind];
-}
-
-enum opstats_kind opstats_kind_of(uint32_t opcode)
-{
-	static const uint8_t kinds[] = {
-		[FUSE_LOOKUP] = 1 + OPSTATS_LOOKUP,
-		[FUSE_GETATTR] = 1 + OPSTATS_GETATTR,
-		[FUSE_SETATTR] = 1 + OPSTATS_SETATTR,
-		[FUSE_OPEN] = 1 + OPSTATS_OPEN,
-		[FUSE_CREATE] = 1 + OPSTATS_CREATE,
-		[FUSE_READ] = 1 + OPSTATS_READ,
-		[FUSE_WRITE] = 1 + OPSTATS_WRITE,
-		[FUSE_FLUSH] = 1 + OPSTATS_CLOSE,
-		[FUSE_FSYNC] = 1 + OPSTATS_FSYNC,
-		[FUSE_FSYNCDIR] = 1 + OPSTATS_FSYNC,
-		[FUSE_OPENDIR] = 1 + OPSTATS_LIST,
-		[FUSE_READDIR] = 1 + OPSTATS_LIST,
-		[FUSE_READDIRPLUS] = 1 + OPSTATS_LIST,
-		[FUSE_MKNOD] = 1 + OPSTATS_MAKE,
-		[FUSE_MKDIR] = 1 + OPSTATS_MAKE,
-		[FUSE_SYMLINK] = 1 + OPSTATS_MAKE,
-		[FUSE_LINK] = 1 + OPSTATS_MAKE,
-		[FUSE_UNLINK] = 1 + OPSTATS_REMOVE,
-		[FUSE_RMDIR] = 1 + OPSTATS_REMOVE,
-		[FUSE_RENAME] = 1 + OPSTATS_RENAME,
-		[FUSE_RENAME2] = 1 + OPSTATS_RENAME,
-		[FUSE_SETXATTR] = 1 + OPSTATS_XATTR,
-		[FUSE_GETXATTR] = 1 + OPSTATS_XATTR,
-		[FUSE_LISTXATTR] = 1 + OPSTATS_XATTR,
-		[FUSE_REMOVEXATTR] = 1 + OPSTATS_XATTR,
-		[FUSE_FORGET] = 1 + OPSTATS_KINDS,
-		[FUSE_BATCH_FORGET] = 1 + OPSTATS_KINDS,
-		[FUSE_INTERRUPT] = 1 + OPSTATS_KINDS,
-		/* nobody waits for these */
-		[FUSE_RELEASE] = 1 + OPSTATS_KINDS,
-		[FUSE_RELEASEDIR] = 1 + OPSTATS_KINDS,
-	};
-
-	if (opcode >= sizeof kinds || !kinds[opcode])
-		return OPSTATS_OTHER;
-	return (enum opstats_kind)(kinds[opcode] - 1);
 }
 
 void opstats_init(struct opstats *s)

@@ -42,8 +42,6 @@ enum opstats_kind {
 
 /* "lookup". */
 const char *opstats_name(enum opstats_kind kind);
-/* By the kernel's number of the request (linux/fuse.h). */
-enum opstats_kind opstats_kind_of(uint32_t opcode);
 
 /* An operation under way. */
 struct opstats_op {

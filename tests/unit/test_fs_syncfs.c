@@ -44,7 +44,7 @@ static void it_is_an_fsync_of_the_root(void **state)
 	(void)state;
 	rawreq_take(&request, &len, ROOT, &raw);
 	assert_int_equal(request.head.opcode, FUSE_FSYNCDIR);
-	assert_int_equal(request.head.nodeid, ROOT);
+	assert_int_equal(raw.inode, ROOT);
 	assert_int_equal(request.head.len, sizeof request);
 	assert_int_equal(len, sizeof request);
 	assert_false(request.in.fh || request.in.fsync_flags);

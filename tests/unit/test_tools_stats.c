@@ -1,5 +1,5 @@
 /* test_tools_stats: what is counted, the slowest, and how long the space lasts. */
-#include "fs/state/opstats.h"
+#include "fs/fuse/rawreq.h"
 #include "tools/control/maintenance.h"
 #include "tools/control/metrics.h"
 
@@ -28,7 +28,7 @@ static void requests_have_kinds(void **state)
 
 	(void)state;
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++)
-		assert_int_equal(opstats_kind_of(rows[i].opcode), rows[i].kind);
+		assert_int_equal(rawreq_kind_of(rows[i].opcode).counts_as, rows[i].kind);
 }
 
 static void add(struct opstats *s, uint64_t inode, uint64_t ns, uint64_t now)
