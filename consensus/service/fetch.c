@@ -1,13 +1,13 @@
 /*
  * fetch: the requests that read.  A reply also brings what the client is likely to read next: with
  * a record its xattrs, locks, delegation and first extents, with names the objects that they stand
- * for, with a listing those of its subdirectories, and during a scan the objects that were created
- * at about the same time.
+ * for, with a listing those of its subdirectories, with a file's owners those of the next files,
+ * and during a scan the objects that were created at about the same time.
  */
 #include "consensus/service/service_int.h"
 
 #include "engine/base/shared.h"
-#include "engine/object/object.h"
+#include "engine/object/object_owner.h"
 #include "engine/snapshot/snapshots.h"
 #include "engine/store/chunk_record.h"
 #include "engine/store/store_tier.h"
@@ -154,17 +154,21 @@ static void add_object(struct fetch *f, uint64_t id)
 		(void)add_kind(f, KEY_EXTENT, o.content, NEAR_PAIRS);
 }
 
-static void add_unless_cached(struct fetch *f, uint64_t id)
+static bool is_cached(struct connection *c, uint64_t id)
 {
-	struct service *s = f->connection->service;
 	const uint8_t *flags;
 	bool cached;
 
-	mutex_lock(&s->mutex);
-	flags = watch_find(f->connection, id);
+	mutex_lock(&c->service->mutex);
+	flags = watch_find(c, id);
 	cached = flags && *flags & WATCH_CACHED;
-	mutex_unlock(&s->mutex);
-	if (cached)
+	mutex_unlock(&c->service->mutex);
+	return cached;
+}
+
+static void add_unless_cached(struct fetch *f, uint64_t id)
+{
+	if (is_cached(f->connection, id))
 		want_grant(f, id);
 	else if (!f->err && f->reply->body.len < REPLY_BYTES)
 		add_object(f, id);
@@ -281,6 +285,11 @@ static void add_cached(struct fetch *f, const struct key *prefix, const struct k
 		add_subdirectories(f);
 	} else if (kind == KEY_LEASE) { /* it precedes the read of the record */
 		add_object(f, id);
+	} else if (kind == KEY_LOCK && (id & OBJECT_OWNER_BIT)) {
+		/* A database has a new journal for each transaction.  The run shares one watch. */
+		for (uint64_t next = id + 1; next % WATCH_IDS && !is_cached(f->connection, next);
+		     next++)
+			(void)add_kind(f, KEY_LOCK, next, NEAR_PAIRS);
 	} else if (kind == KEY_ENTRY && one_key && first->len > prefix->len &&
 		   first->len <= prefix->len + KEY_NAME_MAX &&
 		   !object_lookup(f->keys, id, key_name(key_bytes(first)), &e)) {

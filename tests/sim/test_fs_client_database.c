@@ -72,11 +72,41 @@ static void a_client_rereads_its_last_writes_without_its_member(void **state)
 	mesh_free(g.m);
 }
 
+static void few_journals_cost_a_fetch(void **state)
+{
+	enum { JOURNALS = 50 };
+	static const uint8_t page[PAGE];
+	uint64_t dir, fetches;
+	struct group g;
+
+	(void)state;
+	begin(&g);
+	dir = make_dir(&g, A, "d");
+	fetches = status_of(&g, A).fetches;
+	for (uint32_t n = 0; n < JOURNALS; n++) {
+		struct vfs_handle *h;
+		struct vfs_attr a;
+
+		OK(vfs_create(g.fs[A], &g.c, dir, bytes_text("journal"), 0644,
+			      VFS_OPEN_WRITE | VFS_OPEN_MAP, &h, &a));
+		for (uint32_t len = PAGE; len >= PAGE / 2; len /= 2) {
+			OK(vfs_write(g.fs[A], &g.c, h, 0, page, len, false));
+			OK(vfs_fsync(g.fs[A], &g.c, h));
+		}
+		vfs_release(g.fs[A], h);
+		OK(vfs_unlink(g.fs[A], &g.c, dir, bytes_text("journal")));
+	}
+	fetches = status_of(&g, A).fetches - fetches;
+	mesh_free(g.m);
+	assert_in_range(fetches, 0, JOURNALS / 3);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(cached_locks_last_until_another_mount_asks),
 		cmocka_unit_test(a_client_rereads_its_last_writes_without_its_member),
+		cmocka_unit_test(few_journals_cost_a_fetch),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
