@@ -3,10 +3,9 @@
 #include "engine/base/assert.h"
 #include "engine/base/clock.h"
 #include "engine/base/thread.h"
-#include "fs/state/opstats.h"
 
 #include <errno.h>
-#include <stdatomic.h>
+#include <linux/fuse.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -100,7 +99,10 @@ static bool are_all_read(const struct backlog *b, uint64_t since_ns)
 bool backlog_is_done(struct backlog *b, int device, uint64_t id, uint64_t node, uint64_t since_ns)
 {
 	const uint64_t end_ns = clock_mono_ns() + WAIT_NS;
-	uint8_t marker[RAWREQ_MARKER_LEN];
+	struct {
+		struct fuse_out_header head;
+		struct fuse_notify_retrieve_out retrieve;
+	} marker = {{.len = sizeof marker, .error = FUSE_NOTIFY_RETRIEVE}, {.nodeid = node}};
 	bool is_done = true;
 
 	for (uint64_t sent_ns = 0; !are_all_read(b, since_ns); usleep(POLL_US)) {
@@ -109,10 +111,9 @@ bool backlog_is_done(struct backlog *b, int device, uint64_t id, uint64_t node, 
 		/* One at a time is enough, because the kernel wakes the idle readers in turn. */
 		if (b->read_ns < sent_ns)
 			continue;
-		sent_ns = clock_mono_ns();
-		rawreq_marker(sent_ns, node, marker);
+		marker.retrieve.notify_unique = sent_ns = clock_mono_ns();
 		/* The inode or the connection is gone otherwise, and all write-backs with it. */
-		if (write(device, marker, sizeof marker) < 0)
+		if (write(device, &marker, sizeof marker) < 0)
 			return errno != ENOMEM;
 		b->sent_ns = sent_ns;
 	}

@@ -2,7 +2,6 @@
 
 #include "engine/base/worker.h"
 #include "fs/coherence/alias.h"
-#include "fs/coherence/reference.h"
 #include "fs/fuse/async_call.h"
 
 #include <fcntl.h>
@@ -10,7 +9,6 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-
 #include <unistd.h>
 
 #define QUEUE_MAX 1024u
@@ -23,9 +21,7 @@ struct move {
 };
 
 struct follower {
-	struct fs *fs;
-	uint64_t root;
-	const char *mountpoint;
+	const struct fuse_glue *glue;
 	struct worker worker;
 	struct mutex mutex;
 	uint32_t done, next; /* the queue lies between these */
@@ -58,18 +54,18 @@ bool follower_is_caller(uint32_t thread)
 
 static enum vs_err path_of(const struct follower *f, const struct move *m, char path[PATH_MAX])
 {
-	size_t len = strnlen(f->mountpoint, PATH_MAX - 1);
+	size_t len = strnlen(f->glue->mountpoint, PATH_MAX - 1);
 	enum vs_err err;
 
-	if (!fs_enter(f->fs))
+	if (!fs_enter(f->glue->fs))
 		return VS_ERR_STOPPED;
-	memcpy(path, f->mountpoint, len);
-	err = reference_path(f->fs, f->root, m->id, m->dir, bytes_of(m->name, m->name_len),
-			     path + len, PATH_MAX - len);
+	memcpy(path, f->glue->mountpoint, len);
+	err = reference_path(f->glue->fs, f->glue->root, m->id, m->dir,
+			     bytes_of(m->name, m->name_len), path + len, PATH_MAX - len);
 	/* It has moved again.  Nothing else reports a move by this mount. */
 	if (err == VS_ERR_CHANGED)
-		(void)!reference_report_move(f->fs, m->id);
-	fs_leave(f->fs);
+		(void)!reference_report_move(f->glue->fs, m->id);
+	fs_leave(f->glue->fs);
 	return err;
 }
 
@@ -90,7 +86,7 @@ static void follow(const struct follower *f, const struct move *m)
 		memcpy(path, after, sizeof path); /* an ancestor has moved meanwhile */
 	}
 	if (!err || err == VS_ERR_NAMETOOLONG)
-		moved_followed(f->fs, m->id, m->dir, bytes_of(m->name, m->name_len));
+		moved_followed(f->glue->fs, m->id, m->dir, bytes_of(m->name, m->name_len));
 }
 
 static uint32_t step(void *arg, bool timed_out)
@@ -125,19 +121,16 @@ void follower_add(struct follower *f, uint64_t id, uint64_t dir, struct bytes na
 	worker_wake(&f->worker);
 }
 
-enum vs_err follower_start(struct fs *fs, uint64_t root, const char *mountpoint,
-			   struct follower **out)
+enum vs_err follower_start(struct fuse_glue *g)
 {
 	struct follower *f = calloc(1, sizeof *f);
 
 	if (!f)
 		return VS_ERR_NOMEM;
-	f->fs = fs;
-	f->root = root;
-	f->mountpoint = mountpoint;
+	f->glue = g;
 	mutex_init(&f->mutex);
 	worker_init(&f->worker);
-	*out = f;
+	g->follower = f;
 	return worker_start(&f->worker, step, f);
 }
 

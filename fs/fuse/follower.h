@@ -8,13 +8,10 @@
 #ifndef VS_FS_FOLLOWER_H
 #define VS_FS_FOLLOWER_H
 
-#include "fs/fs.h"
+#include "fs/fuse/fuse_ops.h"
 
-struct follower;
-
-/* The directory root is mounted on mountpoint, which is absolute and borrowed.  VS_ERR_NOMEM. */
-enum vs_err VS_MUST_USE follower_start(struct fs *fs, uint64_t root, const char *mountpoint,
-				       struct follower **out);
+/* Sets g->follower.  VS_ERR_NOMEM. */
+enum vs_err VS_MUST_USE follower_start(struct fuse_glue *g);
 /* Does not wait for a lookup that nobody answers any more.  f may be NULL. */
 void follower_stop(struct follower *f);
 /* The directory has this name now.  With too many waiting, the oldest is left to other lookups. */

@@ -17,6 +17,9 @@
 #include <stdint.h>
 #include <sys/uio.h>
 
+struct fs;
+struct outcome;
+
 #define JOURNAL_VERSION 6u
 #define JOURNAL_SLOTS 65536u
 #define JOURNAL_BODIES 128u
@@ -48,16 +51,12 @@ struct journal {
 
 /* fd is /dev/fuse.  Removes the handles whose open was not answered from the ledger. */
 void journal_open(struct journal *memory, int fd);
-/* Call before the first proposal.  `settle` completes the outcomes that the last worker has left.
- */
-struct outcome;
+/* Call before the first proposal.  `settle` completes the last worker's outcomes. */
 void journal_settle(void (*settle)(void *arg, struct outcome *o), void *arg);
 /* The worker's end is not the fault of its requests.  Call while no worker reads any. */
 void journal_reset_repeats(struct journal *memory);
-/* For a write that comes from the kernel's pages, through the handle with that number. */
-typedef void journal_write_fn(void *arg, uint64_t handle, uint64_t off, uint64_t len);
 /* Fail the inherited requests that cannot be repeated, each wait_ms after its crash. */
-void journal_fail_inherited(uint32_t wait_ms, journal_write_fn *before_failure, void *arg);
+void journal_fail_inherited(struct fs *fs, uint32_t wait_ms);
 /* While nobody serves: wait so long for a request, and fail all but those that release a handle. */
 void journal_refuse(uint32_t wait_ms);
 /* From now on that leaves the requests to repeat, because the resumed state counts on them. */
@@ -66,11 +65,6 @@ void journal_keep_inherited(void);
 /* For struct fuse_custom_io.  The requests to repeat are read first.  Writing needs no journal. */
 ssize_t journal_read(int fd, void *buf, size_t len, void *unused);
 ssize_t journal_write(int fd, struct iovec *iov, int count, void *unused);
-/*
- * This thread will only send notifications.  In a killed worker, one may wait for a page whose READ
- * only the next worker answers, so it must not keep the worker's locks and sockets open.
- */
-void journal_close_descriptors(void);
 
 /* The slot of a request until its reply.  NULL, which the next three accept: it has none. */
 struct journal_slot *journal_find(uint64_t unique);

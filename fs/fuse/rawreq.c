@@ -97,22 +97,6 @@ static void shorten_setxattr(uint8_t *req, size_t *len)
 	memcpy(req, &h, sizeof h);
 }
 
-/* The argument behind the header, zeros when the request is shorter. */
-static void argument(const void *req, size_t len, void *arg, size_t arg_len)
-{
-	size_t head = sizeof(struct fuse_in_header);
-
-	memset(arg, 0, arg_len);
-	if (len >= head + arg_len)
-		memcpy(arg, (const uint8_t *)req + head, arg_len);
-}
-
-/* A name that no path leads to: an NFS server asks whether a file is still there. */
-static bool names_itself(const uint8_t *name, size_t len)
-{
-	return len >= 2 && name[0] == '.' && (!name[1] || (len >= 3 && name[1] == '.' && !name[2]));
-}
-
 static const struct rawreq_kind kinds[] = {
 	[FUSE_LOOKUP] = {OPSTATS_LOOKUP, RAWREQ_ENTRY, RAWREQ_READS, 0},
 	[FUSE_GETATTR] = {OPSTATS_GETATTR, RAWREQ_OBJECT, RAWREQ_READS, 0},
@@ -172,30 +156,6 @@ const char *rawreq_name(const void *req)
 	return (const char *)req + sizeof(struct fuse_in_header);
 }
 
-void rawreq_marker(uint64_t unique, uint64_t node, void *out)
-{
-	const struct {
-		struct fuse_out_header head;
-		struct fuse_notify_retrieve_out retrieve;
-	} message = {{.len = sizeof message, .error = FUSE_NOTIFY_RETRIEVE},
-		     {.notify_unique = unique, .nodeid = node}};
-
-	_Static_assert(sizeof message == RAWREQ_MARKER_LEN, "linux/fuse.h");
-	memcpy(out, &message, sizeof message);
-}
-
-void rawreq_store(uint64_t node, uint64_t off, void *out)
-{
-	const struct {
-		struct fuse_out_header head;
-		struct fuse_notify_store_out store;
-	} message = {{.len = sizeof message + 1, .error = FUSE_NOTIFY_STORE},
-		     {.nodeid = node, .offset = off, .size = 1}};
-
-	_Static_assert(sizeof message == RAWREQ_STORE_LEN, "linux/fuse.h");
-	memcpy(out, &message, sizeof message);
-}
-
 /*
  * A copy's 64-bit count is the same bytes as the 32-bit one with its padding.  After ENOSYS for two
  * overlapping COPY_64, the kernel would send no copy again (__fuse_copy_file_range).
@@ -222,6 +182,7 @@ void rawreq_take(void *req, size_t *len, uint64_t root, struct rawreq *out)
 		struct fuse_open_in open;
 		struct fuse_create_in create;
 		struct fuse_getattr_in getattr;
+		struct fuse_interrupt_in interrupt;
 		struct fuse_read_in read;
 		struct fuse_write_in write;
 		struct fuse_setattr_in setattr;
@@ -233,6 +194,8 @@ void rawreq_take(void *req, size_t *len, uint64_t root, struct rawreq *out)
 	if (*len < sizeof head)
 		return;
 	memcpy(&head, req, sizeof head);
+	memset(&a, 0, sizeof a);
+	memcpy(&a, rawreq_name(req), *len - sizeof head < sizeof a ? *len - sizeof head : sizeof a);
 	out->tmpfile = head.opcode == FUSE_TMPFILE;
 	out->statx = head.opcode == RAWREQ_STATX;
 	if (head.opcode == FUSE_SYNCFS) {
@@ -250,31 +213,26 @@ void rawreq_take(void *req, size_t *len, uint64_t root, struct rawreq *out)
 	out->mount_point =
 		out->inode == root && (head.opcode == FUSE_GETATTR || head.opcode == FUSE_GETXATTR);
 	switch (head.opcode) {
-	case FUSE_LOOKUP:
-		if (names_itself((const uint8_t *)req + sizeof head, *len - sizeof head))
+	case FUSE_LOOKUP: /* no path leads to these: an NFS server asks whether a file is there */
+		if (!strcmp(rawreq_name(req), ".") || !strcmp(rawreq_name(req), ".."))
 			out->kind.needs = RAWREQ_ALL;
 		break;
 	case FUSE_GETATTR:
-		argument(req, *len, &a.getattr, sizeof a.getattr);
 		out->handle = a.getattr.getattr_flags & FUSE_GETATTR_FH ? a.getattr.fh : 0;
 		break;
 	case FUSE_INTERRUPT:
-		argument(req, *len, &out->interrupts, sizeof out->interrupts);
+		out->interrupts = a.interrupt.unique;
 		break;
 	case FUSE_OPEN:
-		argument(req, *len, &a.open, sizeof a.open);
 		out->kill_priv = a.open.open_flags & FUSE_OPEN_KILL_SUIDGID;
 		break;
 	case FUSE_CREATE:
-		argument(req, *len, &a.create, sizeof a.create);
 		out->kill_priv = a.create.open_flags & FUSE_OPEN_KILL_SUIDGID;
 		break;
 	case FUSE_READ:
-		argument(req, *len, &a.read, sizeof a.read);
 		out->fills_pages = !(a.read.read_flags & FUSE_READ_LOCKOWNER);
 		break;
 	case FUSE_WRITE:
-		argument(req, *len, &a.write, sizeof a.write);
 		out->fills_pages = !(a.write.write_flags & FUSE_WRITE_LOCKOWNER);
 		out->kill_priv = a.write.write_flags & FUSE_WRITE_KILL_SUIDGID;
 		out->writes_back = a.write.write_flags & FUSE_WRITE_CACHE;
@@ -283,11 +241,9 @@ void rawreq_take(void *req, size_t *len, uint64_t root, struct rawreq *out)
 		out->marker = true;
 		break;
 	case FUSE_SETATTR:
-		argument(req, *len, &a.setattr, sizeof a.setattr);
 		out->kill_priv = a.setattr.valid & FATTR_KILL_SUIDGID;
 		break;
 	case FUSE_SETXATTR:
-		argument(req, *len, &a.setxattr, sizeof a.setxattr);
 		out->acl_kill_sgid = a.setxattr.setxattr_flags & FUSE_SETXATTR_ACL_KILL_SGID;
 		if (*len >= sizeof head + sizeof a.setxattr)
 			shorten_setxattr(req, len);

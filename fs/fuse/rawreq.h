@@ -98,7 +98,7 @@ struct rawreq {
 	bool acl_kill_sgid; /* SETXATTR */
 	bool fills_pages;   /* READ, WRITE: through the page cache, not direct */
 	bool writes_back;   /* WRITE: pages of a mapping */
-	bool marker;        /* comes from rawreq_marker, and takes no reply */
+	bool marker;        /* of backlog.h, and takes no reply */
 	uint32_t opcode;
 	uint64_t inode, unique;
 	uint32_t view;       /* of the node id; inode is the object */
@@ -124,13 +124,5 @@ void rawreq_take(void *req, size_t *len, uint64_t root, struct rawreq *out);
 
 /* The name in a LOOKUP. */
 const char *rawreq_name(const void *req);
-
-#define RAWREQ_MARKER_LEN 48u
-/* The notification that has the kernel queue an empty request `unique` for a regular file. */
-void rawreq_marker(uint64_t unique, uint64_t node, void *out);
-
-#define RAWREQ_STORE_LEN 40u
-/* The notification that stores one byte, without that byte. */
-void rawreq_store(uint64_t node, uint64_t off, void *out);
 
 #endif

@@ -14,20 +14,9 @@ static enum vs_err VS_MUST_USE check(const struct acl *a)
 		const struct acl_entry *e = &a->e[i];
 		bool named = e->tag == ACL_TAG_USER || e->tag == ACL_TAG_GROUP;
 
-		if (e->perm > 7 || e->tag < last)
-			return VS_ERR_INVAL;
-		switch (e->tag) {
-		case ACL_TAG_USER_OBJ:
-		case ACL_TAG_USER:
-		case ACL_TAG_GROUP_OBJ:
-		case ACL_TAG_GROUP:
-		case ACL_TAG_MASK:
-		case ACL_TAG_OTHER:
-			break;
-		default:
-			return VS_ERR_INVAL;
-		}
-		if (!named && (seen & e->tag))
+		/* A tag is one of the bits up to that of the others. */
+		if (e->perm > 7 || e->tag < last || __builtin_popcount(e->tag) != 1 ||
+		    e->tag > ACL_TAG_OTHER || (!named && (seen & e->tag)))
 			return VS_ERR_INVAL;
 		seen |= e->tag;
 		last = e->tag;
@@ -72,66 +61,28 @@ size_t acl_encode(const struct acl *a, uint8_t *out)
 	return w.len;
 }
 
-static struct acl_entry *entry_of(struct acl *a, uint16_t tag)
-{
-	for (uint32_t i = 0; i < a->count; i++)
-		if (a->e[i].tag == tag)
-			return &a->e[i];
-	return NULL;
-}
-
+/* The entries are in order, so before the last is the mask, or else the only group. */
 uint32_t acl_mode(const struct acl *a, bool *minimal)
 {
-	uint32_t mode = 0, group = 0;
-	bool mask = false;
-
-	for (uint32_t i = 0; i < a->count; i++) {
-		switch (a->e[i].tag) {
-		case ACL_TAG_USER_OBJ:
-			mode |= (uint32_t)a->e[i].perm << 6;
-			break;
-		case ACL_TAG_GROUP_OBJ:
-			if (!mask)
-				group = a->e[i].perm;
-			break;
-		case ACL_TAG_MASK:
-			group = a->e[i].perm;
-			mask = true;
-			break;
-		case ACL_TAG_OTHER:
-			mode |= a->e[i].perm;
-			break;
-		default:
-			break;
-		}
-	}
+	vs_assert(a->count >= 3);
 	*minimal = a->count == 3;
-	return mode | group << 3;
+	return (uint32_t)(a->e[0].perm << 6 | a->e[a->count - 2].perm << 3 |
+			  a->e[a->count - 1].perm);
 }
 
 void acl_chmod(struct acl *a, uint32_t mode)
 {
-	struct acl_entry *group = entry_of(a, ACL_TAG_MASK);
-
-	if (!group)
-		group = entry_of(a, ACL_TAG_GROUP_OBJ);
-	entry_of(a, ACL_TAG_USER_OBJ)->perm = mode >> 6 & 7;
-	group->perm = mode >> 3 & 7;
-	entry_of(a, ACL_TAG_OTHER)->perm = mode & 7;
+	vs_assert(a->count >= 3);
+	a->e[0].perm = mode >> 6 & 7;
+	a->e[a->count - 2].perm = mode >> 3 & 7;
+	a->e[a->count - 1].perm = mode & 7;
 }
 
 uint32_t acl_create(struct acl *a, uint32_t mode, bool *minimal)
 {
-	struct acl_entry *user = entry_of(a, ACL_TAG_USER_OBJ);
-	struct acl_entry *group = entry_of(a, ACL_TAG_MASK);
-	struct acl_entry *other = entry_of(a, ACL_TAG_OTHER);
-
-	if (!group)
-		group = entry_of(a, ACL_TAG_GROUP_OBJ);
-	user->perm &= mode >> 6 & 7;
-	group->perm &= mode >> 3 & 7;
-	other->perm &= mode & 7;
-	return acl_mode(a, minimal);
+	mode &= acl_mode(a, minimal);
+	acl_chmod(a, mode);
+	return mode;
 }
 
 bool acl_permits(const struct acl *a, const struct acl_user *user, uint32_t group, uint32_t perm)

@@ -4,10 +4,10 @@
 
 struct ledger_entry *decision_find(uint64_t request)
 {
-	struct ledger_entry *e = ledger_next(NULL);
+	struct ledger_entry *e = ledger_next_of(NULL, LEDGER_DECISION);
 
-	while (e && (e->kind != LEDGER_DECISION || e->request != request))
-		e = ledger_next(e);
+	while (e && e->request != request)
+		e = ledger_next_of(e, LEDGER_DECISION);
 	return e;
 }
 

@@ -175,16 +175,14 @@ static int by_order(const void *a, const void *b)
 
 enum vs_err known_restore(struct known *k)
 {
-	struct ledger_entry **v;
-	size_t count = k ? ledger_count(LEDGER_KNOWN) : 0, done = 0;
+	const size_t count = k ? ledger_count(LEDGER_KNOWN) : 0;
+	struct ledger_entry **v = calloc(count + 1, sizeof(struct ledger_entry *));
+	size_t done;
 
-	v = calloc(count + 1, sizeof(struct ledger_entry *));
 	if (!v)
 		return VS_ERR_NOMEM;
-	for (struct ledger_entry *e = NULL; done < count && (e = ledger_next(e));)
-		if (e->kind == LEDGER_KNOWN)
-			v[done++] = e;
-	count = done;
+	for (size_t n = 0; n < count; n++)
+		v[n] = ledger_next_of(n ? v[n - 1] : NULL, LEDGER_KNOWN);
 	qsort(v, count, sizeof(struct ledger_entry *), by_order);
 	for (done = 0; done < count; done++) {
 		const struct ledger_known *was = &v[done]->known;

@@ -24,9 +24,7 @@ void redo_open(struct ledger_block *memory)
 	bool used[LEDGER_BLOCKS] = {false};
 
 	blocks = memory;
-	for (struct ledger_entry *e = NULL; (e = ledger_next(e));) {
-		if (e->kind != LEDGER_REDO)
-			continue;
+	for (struct ledger_entry *e = NULL; (e = ledger_next_of(e, LEDGER_REDO));) {
 		for (const struct ledger_block *b = NULL; (b = redo_next(e, b));) {
 			vs_assert(!used[b - blocks]);
 			used[b - blocks] = true;
@@ -96,8 +94,8 @@ bool redo_add(struct ledger_entry *log, uint64_t writer, uint64_t off, struct by
 
 void redo_take_back(uint64_t request)
 {
-	for (const struct ledger_entry *e = NULL; (e = ledger_next(e));) {
-		if (e->kind != LEDGER_REDO || e->redo.writer != request)
+	for (const struct ledger_entry *e = NULL; (e = ledger_next_of(e, LEDGER_REDO));) {
+		if (e->redo.writer != request)
 			continue;
 		for (struct ledger_block *b = e->redo.before ? &blocks[e->redo.before] : NULL;
 		     (b = redo_next(e, b));)

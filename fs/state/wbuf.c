@@ -1,6 +1,7 @@
 /* wbuf: see wbuf.h. */
 #include "fs/state/wbuf.h"
 
+#include "engine/base/array.h"
 #include "engine/base/assert.h"
 #include "engine/base/shared.h"
 
@@ -105,26 +106,20 @@ static enum vs_err VS_MUST_USE piece_grow(struct wbuf *w, struct wbuf_piece *p, 
 		p->p = to;
 		p->cap = cap;
 	}
+	p->len = len;
 	return VS_OK;
 }
 
-/* A new empty piece at position i.  It has no bytes yet: the caller gives it some at once. */
-static enum vs_err VS_MUST_USE piece_insert(struct wbuf *w, uint32_t i, uint64_t off)
+/* A new piece at position i, with len bytes that the caller fills. */
+static enum vs_err VS_MUST_USE piece_insert(struct wbuf *w, uint32_t i, uint64_t off, uint32_t len)
 {
-	if (w->count == w->cap) {
-		uint32_t cap = w->cap ? w->cap * 2 : 2;
-		struct wbuf_piece *v = realloc(w->v, cap * sizeof *v);
+	struct wbuf_piece p = {.off = off};
 
-		if (!v)
-			return VS_ERR_NOMEM;
-		w->v = v;
-		w->cap = cap;
-	}
-	vs_assert(w->v && i <= w->count);
-	if (i < w->count)
-		memmove(w->v + i + 1, w->v + i, (w->count - i) * sizeof *w->v);
-	w->v[i] = (struct wbuf_piece){.off = off};
-	w->count++;
+	vs_assert(i <= w->count);
+	if (!array_reserve(w->v, w->cap, w->count + 1) || piece_grow(w, &p, len))
+		return VS_ERR_NOMEM;
+	memmove(w->v + i + 1, w->v + i, (w->count++ - i) * sizeof *w->v);
+	w->v[i] = p;
 	return VS_OK;
 }
 
@@ -145,24 +140,11 @@ static enum vs_err VS_MUST_USE add_blocks(struct wbuf *w, uint32_t i, uint64_t o
 					  uint32_t *at)
 {
 	struct wbuf_piece *before = i ? &w->v[i - 1] : NULL;
-	enum vs_err err;
+	const bool grows = before && before->off + before->len == off && off % w->window_bytes;
 
-	if (before && before->off + before->len == off && off % w->window_bytes) {
-		i--;
-	} else {
-		err = piece_insert(w, i, off);
-		if (err)
-			return err;
-	}
-	err = piece_grow(w, &w->v[i], (uint32_t)(end - w->v[i].off));
-	if (err) {
-		if (!w->v[i].len)
-			piece_remove(w, i);
-		return err;
-	}
-	w->v[i].len = (uint32_t)(end - w->v[i].off);
-	*at = i;
-	return VS_OK;
+	*at = i - grows;
+	return grows ? piece_grow(w, before, (uint32_t)(end - before->off))
+		     : piece_insert(w, i, off, (uint32_t)(end - off));
 }
 
 /* Fill the parts of the new blocks [start, end) that [off, off + len) does not cover. */
@@ -252,19 +234,11 @@ enum vs_err wbuf_write(struct wbuf *w, uint64_t off, const void *data, size_t le
 enum vs_err wbuf_begin_at(struct wbuf *w, uint64_t off)
 {
 	const uint32_t i = find(w, off), skip = off % WBUF_BLOCK;
-	enum vs_err err;
 
 	vs_assert(!wbuf_has(w, off));
-	err = piece_insert(w, i, off - skip);
-	if (err)
-		return err;
-	err = piece_grow(w, &w->v[i], WBUF_BLOCK);
-	if (err) {
-		piece_remove(w, i);
-		return err;
-	}
+	if (piece_insert(w, i, off - skip, WBUF_BLOCK))
+		return VS_ERR_NOMEM;
 	memset(w->v[i].p, 0, WBUF_BLOCK);
-	w->v[i].len = WBUF_BLOCK;
 	w->v[i].skip = skip;
 	return VS_OK;
 }
@@ -316,19 +290,12 @@ void wbuf_cut(struct wbuf *w, uint64_t size)
 static enum vs_err VS_MUST_USE piece_split(struct wbuf *w, uint32_t i, uint64_t start, uint64_t end)
 {
 	uint64_t right = w->v[i].off + w->v[i].len - end;
-	enum vs_err err = piece_insert(w, i + 1, end);
 	struct wbuf_piece *p;
 
-	if (err)
-		return err;
-	err = piece_grow(w, &w->v[i + 1], (uint32_t)right);
-	if (err) {
-		piece_remove(w, i + 1);
-		return err;
-	}
+	if (piece_insert(w, i + 1, end, (uint32_t)right))
+		return VS_ERR_NOMEM;
 	p = &w->v[i];
 	memcpy(p[1].p, p->p + (end - p->off), right);
-	p[1].len = (uint32_t)right;
 	p->len = (uint32_t)(start - p->off);
 	return VS_OK;
 }
