@@ -108,6 +108,7 @@ static void node_applied(void *arg, const struct log_record *rec, bool happened)
 		service_refused(c->service, rec->meta);
 		return;
 	}
+	lease_note_applied(c->lease);
 	cluster_absence_applied(c, rec);
 	service_applied(c->service, rec->term, rec->index, rec->meta);
 	cluster_revocation_applied(c, rec);

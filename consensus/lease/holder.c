@@ -1,10 +1,12 @@
 /* holder: marks, and the thread that takes, renews and returns this node's lease. */
 #include "consensus/lease/lease_int.h"
 
+#include <stdatomic.h>
 #include <stdlib.h>
 
 #define IDLE_MS 10000u /* an unused lease is returned, so that writers need not announce */
 #define TICK_MS 250u
+#define REST_MS 5000u /* while no node has a lease, and the log stands still */
 #define RETRY_MS 20u
 #define LEAVE_MS 1000u /* a node that stops waits so long for its removal from the roster */
 #define BACKOFF_MIN_MS 1000u
@@ -357,6 +359,28 @@ static enum vs_err perform(struct lease *l, enum task task) EXCLUDES(l->mutex)
 	return err && err != VS_ERR_COND ? err : lease_read_roster(l, &r, NULL);
 }
 
+/* The signal needs no mutex: if it is missed, the next transaction sends another. */
+void lease_note_applied(struct lease *l)
+{
+	l->has_applied = true;
+	if (l->is_resting)
+		cond_signal(&l->wake);
+}
+
+/* Only a transaction gives another node a lease.  A use of this node's own wakes the thread. */
+static void await_task(struct lease *l) REQUIRES(l->mutex)
+{
+	uint32_t wait_ms = l->roster.count ? LEASE_WATCH_MS : TICK_MS;
+
+	l->is_resting = !l->roster.count && lease_now(l) >= l->retry_ms;
+	if (atomic_exchange(&l->has_applied, false))
+		l->is_resting = false;
+	if (l->is_resting)
+		wait_ms = REST_MS;
+	(void)cond_wait_ms(&l->wake, &l->mutex, wait_ms);
+	l->is_resting = false;
+}
+
 static void *holder_main(void *arg)
 {
 	struct lease *l = arg;
@@ -373,8 +397,7 @@ static void *holder_main(void *arg)
 			break;
 		task = next_task(l, lease_now(l));
 		if (!task) {
-			(void)cond_wait_ms(&l->wake, &l->mutex,
-					   l->roster.count ? LEASE_WATCH_MS : TICK_MS);
+			await_task(l);
 			continue;
 		}
 		if (task == TASK_LEAVE)

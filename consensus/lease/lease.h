@@ -72,6 +72,8 @@ enum vs_err VS_MUST_USE lease_propose(struct lease *l, const struct txn *t, cons
 				      struct txn_result *out);
 /* A client has finished a recall, so recall_clients is worth calling again. */
 void lease_recalled(struct lease *l);
+/* This node applies a transaction.  Takes no lock. */
+void lease_note_applied(struct lease *l);
 /* Handle NODE_ANNOUNCE, _ANNOUNCED and _KEEP_EPOCH.  Malformed requests are ignored. */
 void lease_request(struct lease *l, uint32_t from, uint16_t kind, uint64_t token,
 		   struct bytes body);

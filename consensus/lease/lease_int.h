@@ -59,6 +59,8 @@ struct lease {
 	uint64_t leave_ms;      /* when lease_detach may return the lease; 0: it is not waiting */
 	bool mark_hit;          /* a read found a mark in this epoch */
 	bool running;
+	_Atomic bool has_applied; /* a transaction, since the thread last waited */
+	_Atomic bool is_resting;  /* the thread waits for one */
 	pthread_t thread;
 	/* Apart, so that a party's own marks never widen those that hold for it. */
 	struct lease_marks remote, local;

@@ -179,6 +179,8 @@ void node_counts(struct node *n, struct node_counts *out);
 enum vs_err VS_MUST_USE node_wait(struct node *n, uint64_t index);
 /* Let ms milliseconds pass. */
 void node_sleep(struct node *n, uint32_t ms);
+/* The same while the node has nothing but heartbeats to handle.  False: it has more, so no wait. */
+bool node_sleep_while_idle(struct node *n, uint32_t ms);
 
 /*
  * Called for each transaction, whether or not it happened and whether this node proposed it,

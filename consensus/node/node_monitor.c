@@ -70,11 +70,23 @@ void node_sleep(struct node *n, uint32_t ms)
 	mutex_unlock(&n->mutex);
 }
 
+bool node_sleep_while_idle(struct node *n, uint32_t ms)
+{
+	bool is_idle;
+
+	mutex_lock(&n->mutex);
+	is_idle = n->is_idle && !node_has_ended(n);
+	if (is_idle)
+		(void)cond_wait_ms(&n->cond.active, &n->mutex, ms);
+	mutex_unlock(&n->mutex);
+	return is_idle;
+}
+
 void node_note_activity(struct node *n)
 {
 	n->active_ms = n->now_ms;
 	if (n->is_idle)
-		cond_signal(&n->cond.active);
+		cond_broadcast(&n->cond.active);
 	n->is_idle = false;
 }
 

@@ -20,6 +20,7 @@
 #define FOLLOW_MS 20u
 #define MAINTAIN_MS 1000u
 #define WATCH_MS 100u
+#define IDLE_WATCH_MS (4 * WATCH_MS) /* the grace clock still counts all of it */
 #define PACE_MS 2u /* between steps of maintenance, so that it leaves the machine usable */
 
 static void fail(void *arg, enum vs_err err)
@@ -85,7 +86,13 @@ bool replica_step_maintain(struct replica *replica)
 static void follow_wait(struct local_replica *r) REQUIRES(r->mutex)
 {
 	if (r->cluster) {
-		cond_wait_ms(&r->follow_cond, &r->mutex, WATCH_MS);
+		bool was_idle;
+
+		mutex_unlock(&r->mutex);
+		was_idle = node_sleep_while_idle(cluster_node(r->cluster), IDLE_WATCH_MS);
+		mutex_lock(&r->mutex);
+		if (!was_idle && !r->stop)
+			cond_wait_ms(&r->follow_cond, &r->mutex, WATCH_MS);
 		return;
 	}
 	while (!r->unsynced && !r->stop)

@@ -72,6 +72,9 @@ static bool admit(struct connection *c, const struct wire_message *m) REQUIRES(c
 	c->request_bytes[m->token] = (uint32_t)m->body.len;
 	c->service->stats.requests++;
 	c->tokens |= 1u << m->token;
+	if (c->service->is_resting)
+		cond_signal(&c->service->wake);
+	c->service->is_resting = false;
 	return true;
 }
 

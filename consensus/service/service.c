@@ -4,8 +4,11 @@
 #include <stdlib.h>
 
 #define IDLE_MS 60000u
-#define IDLE_WATCHES_MAX 8192u /* an idle client that has more begins anew */
-#define CLOSED_MAX 1024u       /* connections that wait for the end of their lease */
+#define REST_MS (TIMEOUT_HEARTBEAT_MS / 4) /* between ticks while no client waits */
+#define IDLE_WATCHES_MAX 8192u             /* an idle client that has more begins anew */
+#define CLOSED_MAX 1024u                   /* connections that wait for the end of their lease */
+
+_Static_assert(2 * REST_MS < TIMEOUT_SILENCE_MS, "a request that is still arriving gets a pulse");
 
 enum vs_err service_new(const struct service_config *config, struct service **out)
 {
@@ -47,6 +50,7 @@ static void send_pulse(struct connection *c)
 	    (c->tokens || c->progress != wire_progress(c->wire) || c->is_held_back)) {
 		pulse_queue(c);
 		wire_flush_soon(c->wire);
+		c->service->is_resting = false;
 	}
 }
 
@@ -113,7 +117,9 @@ static void tick(struct service *s) REQUIRES(s->mutex)
 	run_ms = service_run_ms(s);
 	now = service_now_ms(s);
 	is_starved = s->connections && !wire_pool_keep_idle(s->pool, 1);
+	s->is_resting = !is_starved && status.heartbeat_ms == TIMEOUT_HEARTBEAT_MS;
 	for (c = s->connections; c; c = c->next) {
+		s->is_resting &= c->attached && !c->closed;
 		if (!c->closed)
 			tend(c, &status, run_ms, now);
 		if (is_starved)
@@ -135,8 +141,10 @@ static void *service_main(void *arg)
 
 	mutex_lock(&s->mutex);
 	while (!s->stop || s->connections) {
+		const uint32_t wait_ms = s->is_resting ? REST_MS : SERVICE_TICK_MS;
+
 		if (s->connections)
-			(void)cond_wait_ms(&s->wake, &s->mutex, s->stop ? 1 : SERVICE_TICK_MS);
+			(void)cond_wait_ms(&s->wake, &s->mutex, s->stop ? 1 : wait_ms);
 		else
 			cond_wait(&s->wake, &s->mutex);
 		tick(s);

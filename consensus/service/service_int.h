@@ -128,6 +128,7 @@ struct service {
 	struct cond wake;
 	pthread_t thread;
 	bool running, stop;
+	bool is_resting; /* the thread ticks slowly, and a request wakes it */
 	struct run_clock clock;
 	struct service_stats stats;
 	struct connection *connections;
