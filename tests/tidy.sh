@@ -13,6 +13,7 @@ self=$(cd "$(dirname "$0")" && pwd)/$(basename "$0")
 cd "${TIDY_ROOT:-$(dirname "$self")/..}" || exit 2
 
 # A folder includes only folders listed before it.  A comma joins folders of equal rank.
+# A plus joins the folders of one component, which include and call each other freely.
 FOLDERS='engine/base engine/crypt engine/log engine/tree engine/store
 	engine/store/state engine/store/read engine/store/chunk engine/store/view
 	engine/store/space engine/store/write engine/store/replog engine/store/manage
@@ -21,7 +22,7 @@ FOLDERS='engine/base engine/crypt engine/log engine/tree engine/store
 	engine/tier/backup engine/tier/upload engine/tier/check engine/tier/manage
 	consensus/raft consensus/net consensus/node consensus/lease consensus/wire consensus/service
 	consensus/cluster consensus/replica consensus/client
-	fs/api fs/state fs/record fs/draft fs/coherence fs/ops fs/background fs/resume fs fs/snapshot fs/fuse
+	fs/api fs/state fs/record+fs/draft+fs/coherence fs/ops fs/background fs/resume fs fs/snapshot fs/fuse
 	tools/common tools/config tools/control/wire tools/s3/common tools/s3/client,tools/s3/wire tools/s3/server
 	tools/supervise tools/health tools/control tools/csi/grpc tools/daemon,tools/admin,tools/csi,tools/manual
 	tests'
@@ -47,6 +48,8 @@ C_LINES=900
 # The most files that may call each other in a cycle, in fs/ and elsewhere.
 FS_CYCLE_FILES=3
 CYCLE_FILES=7
+# That does not limit a cycle which stays within these.
+COMPONENT='^fs/(record|draft|coherence)/'
 
 sources()
 {
@@ -94,8 +97,10 @@ check_includes()
 	function report(text) {print $1 ":" $2 ": " text}
 	BEGIN {
 		for (level = split(folders, levels, " "); level; level--)
-			for (i = split(levels[level], peers, ","); i; i--)
+			for (i = split(levels[level], peers, /[,+]/); i; i--) {
 				rank[peers[i]] = level
+				joined[peers[i]] = levels[level] ~ /[+]/
+			}
 	}
 	$2 == 1 {
 		from = folder($1)
@@ -120,7 +125,7 @@ check_includes()
 			report("includes " q[2] ", which is not in FS_API")
 		else if (from ~ /^tools\/s3\/(server|wire)/ && q[2] ~ /^(fs|engine\/tier)\// && q[2] != gateway_header)
 			report("includes " q[2] ", but may use only " gateway_header)
-		else if (to == from || from == "tests")
+		else if (to == from || from == "tests" || (joined[to] && rank[to] == rank[from]))
 			next
 		else if (rank[to] >= rank[from])
 			report("includes " q[2] ", which is not in a lower folder")
@@ -145,7 +150,7 @@ symbols()
 # A file calls another if it uses a symbol of it.  A cycle is a strongly connected component.
 check_cycles()
 {
-	symbols | awk -v fs_max="$FS_CYCLE_FILES" -v other_max="$CYCLE_FILES" '
+	symbols | awk -v fs_max="$FS_CYCLE_FILES" -v other_max="$CYCLE_FILES" -v component="$COMPONENT" '
 	function visit(start, from,    count, i, used) {
 		if ((start, from) in reaches)
 			return
@@ -163,15 +168,15 @@ check_cycles()
 		for (a = 1; a <= files; a++)
 			visit(file[a], file[a])
 		for (a = 1; a <= files; a++) {
-			size = 0; names = ""; max = other_max
+			size = outside = 0; names = ""; max = other_max
 			for (b = a; b <= files; b++) {
 				if (b in placed || !((file[a], file[b]) in reaches && (file[b], file[a]) in reaches))
 					continue
-				placed[b]; size++; names = names " " file[b]
+				placed[b]; size++; outside += file[b] !~ component; names = names " " file[b]
 				if (file[b] ~ /^fs\//)
 					max = fs_max
 			}
-			if (size > max)
+			if (size > max && outside)
 				print file[a] ":1: call cycle of " size " files, more than " max ":" names
 		}
 	}'
@@ -337,6 +342,7 @@ selftest_cycles()
 	rm -rf "${dir:?}"/*
 	ring fs/allowed $FS_CYCLE_FILES
 	ring fs/large $((FS_CYCLE_FILES + 1))
+	ring fs/draft $((FS_CYCLE_FILES + 1))
 	ring engine/allowed $CYCLE_FILES
 	ring engine/large $((CYCLE_FILES + 1))
 	ring engine/stale $((CYCLE_FILES + 1))

@@ -227,7 +227,7 @@ static uint32_t sweeper_step(void *arg, bool timed_out)
 		sweep(fs);
 		fs->background->swept_ms = fs_now_ms(fs);
 	}
-	return reference_resync(fs, orphan_found) ? 0 : wait_ms;
+	return reference_resync(fs) ? 0 : wait_ms;
 }
 
 enum vs_err sweeper_start(struct fs *fs)

@@ -13,15 +13,14 @@
 
 /* --- the lease --- */
 
-static bool recall(void *arg, const struct replica_recall *c, bool own)
+bool cache_recall(void *arg, const struct replica_recall *c, bool own)
 {
 	struct fs *fs = arg;
 	struct inode *i = inode_find(&fs->table, c->id);
 
-	if (i) {
+	if (i)
 		suspect_add(fs, i, SUSPECT_UNCOVERED);
-		inode_put(&fs->table, i);
-	}
+	inode_put(&fs->table, i);
 	if (own && grants_has_deferred(fs->coherence->grants) && !delegation_is_held(fs, c->id))
 		grants_recall_deferred(fs->coherence->grants, true);
 	return grants_recall(fs->coherence->grants, fs_now_ms(fs), c, own);
@@ -29,12 +28,10 @@ static bool recall(void *arg, const struct replica_recall *c, bool own)
 
 enum vs_err cache_start(struct fs *fs)
 {
-	const enum vs_err err = fs->coherence->grants
-					? delegations_start(fs, recall, fs->coherence->grants)
-					: VS_OK;
+	const enum vs_err err = fs->coherence->grants ? delegations_start(fs) : VS_OK;
 
 	if (!err && fs->coherence->grants)
-		replica_lease_attach(fs->replica, fs->config.lease_ms, recall, fs);
+		replica_lease_attach(fs->replica, fs->config.lease_ms, cache_recall, fs);
 	return err;
 }
 
@@ -80,8 +77,8 @@ void cache_await_fences(struct fs *fs, uint64_t dir)
 {
 	uint64_t end_ms = fs->coherence->grants ? grants_fence_end(fs->coherence->grants, dir) : 0;
 
-	while (end_ms && fs_now_ms(fs) < end_ms)
-		fs_sleep(1);
+	for (uint64_t now_ms; end_ms && (now_ms = fs_now_ms(fs)) < end_ms;)
+		fs_sleep((uint32_t)(end_ms - now_ms));
 }
 
 /* --- reading --- */
@@ -155,9 +152,8 @@ static bool covers_open_files(struct fs *fs)
 	const uint64_t lease[] = {cover.presence, cover.lease};
 	const struct suspect_query q = {SUSPECT_UNCOVERED, checksum_xxh3(lease, sizeof lease),
 					is_uncovered};
-	size_t count;
 
-	return cover.until_ms && !suspect_find(fs, &q, ASKED_MAX, NULL, &count) && !count;
+	return cover.until_ms && !suspect_find(fs, &q, ASKED_MAX, NULL);
 }
 
 enum vs_err cache_fresh_open_files(struct fs *fs)

@@ -15,6 +15,8 @@
 /* Hold the read lease and take delegations, if that is configured.  VS_ERR_NOMEM. */
 enum vs_err VS_MUST_USE cache_start(struct fs *fs);
 void cache_stop(struct fs *fs);
+/* The replica_recall_fn of the lease, and of the queue's changes. */
+bool cache_recall(void *fs, const struct replica_recall *c, bool own);
 void cache_set_kernel(struct fs *fs, const struct grant_kernel *kernel);
 
 /*

@@ -122,13 +122,15 @@ static enum vs_err VS_MUST_USE find_rival(struct fs *fs, const struct inode *i,
 enum vs_err ownership_prepare_change(struct fs *fs, struct inode *i, struct record_copy *r,
 				     bool appends)
 {
+	struct fs_wait w = {.id = i->id};
 	uint64_t rival;
 	enum vs_err err = appends ? VS_OK : give_up_share(fs, i);
 
-	vs_assert(!r->is_read);
-	while (!err && fs_now_ms(fs) < i->turn_until_ms &&
-	       !capability_is_held(fs, i->id, owner_rivals_of(true)))
-		fs_pause_unclaimed(fs, i);
+	vs_assert(!r->is_read && inode_is_mine(i));
+	for (uint64_t now_ms; !err && (now_ms = fs_now_ms(fs)) < i->turn_until_ms &&
+			      !capability_is_held(fs, i->id, owner_rivals_of(true));)
+		(void)wait_sleep(fs, &w, i, i->turn_until_ms - now_ms);
+	(void)wait_end(fs, &w);
 	i->turn_until_ms = 0;
 	if (!err && coherence_is_shared(fs) && !inode_draft(i) && !name_is_pending(i) &&
 	    !find_rival(fs, i, r, owner_rivals_of(appends), &rival) && rival) {

@@ -3,6 +3,7 @@
 #include "engine/object/object_recover.h"
 #include "fs/coherence/coherence_int.h"
 #include "fs/coherence/notify.h"
+#include "fs/coherence/orphan.h"
 
 #define RESYNC_BATCH 16u
 
@@ -140,7 +141,7 @@ static enum vs_err VS_MUST_USE compare_directory(struct fs *fs, uint64_t id)
 	return reference_report_move(fs, id);
 }
 
-bool reference_resync(struct fs *fs, void (*removed)(struct fs *fs, uint64_t id, uint64_t file))
+bool reference_resync(struct fs *fs)
 {
 	struct references *r = &fs->coherence->references;
 
@@ -154,7 +155,7 @@ bool reference_resync(struct fs *fs, void (*removed)(struct fs *fs, uint64_t id,
 		if (!err && S_ISDIR(o.mode) && !object_is_recovered_root(fs->keys, id))
 			err = compare_directory(fs, id);
 		else if (!err && !o.nlink)
-			removed(fs, id, id);
+			orphan_found(fs, id, id);
 		if (err == VS_ERR_NO_QUORUM)
 			return false;
 	}

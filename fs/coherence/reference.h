@@ -48,7 +48,7 @@ enum vs_err VS_MUST_USE reference_path(struct fs *fs, uint64_t root, uint64_t id
 enum vs_err VS_MUST_USE reference_report_move(struct fs *fs, uint64_t id);
 
 void reference_resync_begin(struct fs *fs);
-/* Compare a few objects, and call `removed` for files without a name.  True: call again soon. */
-bool reference_resync(struct fs *fs, void (*removed)(struct fs *fs, uint64_t id, uint64_t file));
+/* Compare a few objects, and call orphan_found for files without a name.  True: call again soon. */
+bool reference_resync(struct fs *fs);
 
 #endif

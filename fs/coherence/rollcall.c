@@ -12,7 +12,6 @@
 
 #define REQUESTS_MAX 16u
 #define POLL_MS 5u
-#define OUTAGE_MS 20u
 #define GAP_MS 2000u          /* of a longer time between two polls, the daemon was suspended */
 #define IDLE_SILENCE_MS 1000u /* for a mount that the log shows as idle */
 #define CONFINED_TIMEOUTS \
@@ -34,9 +33,7 @@ struct request {
 };
 
 struct rollcall {
-	struct worker worker;
-	rollcall_work_fn work;
-	_Atomic uint64_t asked, root;
+	_Atomic uint64_t asked;
 	struct mutex mutex;
 	struct request requests[REQUESTS_MAX] GUARDED_BY(mutex);
 	uint32_t next_slot GUARDED_BY(mutex);
@@ -49,10 +46,8 @@ struct rollcall *rollcall_new(void)
 {
 	struct rollcall *r = calloc(1, sizeof *r);
 
-	if (r) {
-		worker_init(&r->worker);
+	if (r)
 		mutex_init(&r->mutex);
-	}
 	return r;
 }
 
@@ -61,18 +56,7 @@ void rollcall_free(struct rollcall *r)
 	if (!r)
 		return;
 	mutex_fini(&r->mutex);
-	worker_fini(&r->worker);
 	free(r);
-}
-
-void rollcall_set_root(struct fs *fs, uint64_t id)
-{
-	fs->coherence->rollcall->root = id;
-}
-
-uint64_t rollcall_root(struct fs *fs)
-{
-	return fs->coherence->rollcall->root;
 }
 
 /* --- answering --- */
@@ -89,7 +73,6 @@ static struct request *find_or_queue(struct rollcall *r, const struct question *
 
 		if (at->state == REQUEST_FINISHED) {
 			*at = (struct request){q->owner, q->id, q->kind, REQUEST_QUEUED, VS_OK};
-			worker_wake(&r->worker);
 			return at;
 		}
 	}
@@ -106,6 +89,8 @@ uint8_t rollcall_answer(struct fs *fs, const struct question *q)
 		return notify_is_known(fs, q->id) ? HOLDER_YES : HOLDER_NO;
 	mutex_lock(&r->mutex);
 	request = find_or_queue(r, q);
+	if (request && request->state == REQUEST_QUEUED)
+		worker_wake(&fs->rollcall);
 	if (request && request->state == REQUEST_FINISHED)
 		answer = (uint8_t)(ANSWER_DONE + request->outcome);
 	mutex_unlock(&r->mutex);
@@ -113,54 +98,37 @@ uint8_t rollcall_answer(struct fs *fs, const struct question *q)
 	return answer == ANSWER_BUSY && !replica_has_leader(fs->replica) ? ANSWER_NONE : answer;
 }
 
-/* Move the requests that ask the same as `like`, and give them its outcome. */
-static void move_requests(struct rollcall *r, const struct request *like, enum request_state from,
-			  enum request_state to) REQUIRES(r->mutex)
+bool rollcall_begin_work(struct fs *fs, struct question *out)
 {
-	for (struct request *at = r->requests; at < r->requests + REQUESTS_MAX; at++) {
-		if (at->what == like->what && at->volume == like->volume && at->state == from) {
-			at->state = to;
-			at->outcome = like->outcome;
-		}
-	}
-}
-
-static uint32_t serve(void *arg, bool timed_out)
-{
-	struct fs *fs = arg;
 	struct rollcall *r = fs->coherence->rollcall;
 
-	(void)timed_out;
-	/* A commit without an answer would cost the writer its draft (V11). */
-	if (!replica_has_leader(fs->replica))
-		return OUTAGE_MS;
+	out->kind = 0;
 	mutex_lock(&r->mutex);
 	for (uint32_t n = 0; n < REQUESTS_MAX; n++) {
-		struct request next = r->requests[n];
+		struct request *at =
+			&r->requests[(r->next_slot + n) % REQUESTS_MAX]; /* oldest first */
 
-		if (next.state != REQUEST_QUEUED)
-			continue;
-		move_requests(r, &next, REQUEST_QUEUED, REQUEST_RUNNING);
-		mutex_unlock(&r->mutex);
-		next.outcome = r->work(fs, next.what, next.volume);
-		mutex_lock(&r->mutex);
-		move_requests(r, &next, REQUEST_RUNNING, REQUEST_FINISHED);
+		if (at->state == REQUEST_QUEUED && !out->kind)
+			*out = (struct question){.kind = at->what, .id = at->volume};
+		if (at->state == REQUEST_QUEUED && at->what == out->kind && at->volume == out->id)
+			at->state = REQUEST_RUNNING;
 	}
 	mutex_unlock(&r->mutex);
-	return WORKER_IDLE;
+	return out->kind;
 }
 
-enum vs_err rollcall_start(struct fs *fs, rollcall_work_fn work)
+void rollcall_end_work(struct fs *fs, enum vs_err outcome)
 {
 	struct rollcall *r = fs->coherence->rollcall;
 
-	r->work = work;
-	return replica_clustered(fs->replica) ? worker_start(&r->worker, serve, fs) : VS_OK;
-}
-
-void rollcall_stop(struct fs *fs)
-{
-	(void)worker_stop(&fs->coherence->rollcall->worker);
+	mutex_lock(&r->mutex);
+	for (struct request *at = r->requests; at < r->requests + REQUESTS_MAX; at++) {
+		if (at->state == REQUEST_RUNNING) {
+			at->state = REQUEST_FINISHED;
+			at->outcome = outcome;
+		}
+	}
+	mutex_unlock(&r->mutex);
 }
 
 /* --- asking --- */

@@ -6,7 +6,6 @@
  * reported the outcome.  A mount does that work in a thread of its own, because it waits for claims
  * and for other mounts.
  *
- *
  * Thread rule: thread-safe; no claim is held.
  */
 #ifndef VS_FS_ROLLCALL_H
@@ -16,14 +15,8 @@
 
 struct rollcall;
 
-/* Do on this mount what rollcall_run asks for. */
-typedef enum vs_err (*rollcall_work_fn)(struct fs *fs, enum question_kind what, uint64_t volume);
-
 struct rollcall *rollcall_new(void);    /* NULL: out of memory */
 void rollcall_free(struct rollcall *r); /* may be NULL */
-/* Start and stop that thread.  VS_ERR_NOMEM. */
-enum vs_err VS_MUST_USE rollcall_start(struct fs *fs, rollcall_work_fn work);
-void rollcall_stop(struct fs *fs);
 
 /*
  * Have all other mounts do the work, and return when this node sees the result.  If one fails,
@@ -46,11 +39,11 @@ enum vs_err VS_MUST_USE rollcall_run(struct fs *fs, enum question_kind what, uin
  */
 bool rollcall_may_hold(struct fs *fs, uint64_t id);
 
-/* The directory that this mount shows as its root; 0 unless it was set. */
-void rollcall_set_root(struct fs *fs, uint64_t id);
-uint64_t rollcall_root(struct fs *fs);
-
 /* Answer one of these questions; does not block. */
 uint8_t rollcall_answer(struct fs *fs, const struct question *q);
+/* For fs->rollcall: the work that is next, for all who have asked the same.  False: there is none.
+ */
+bool rollcall_begin_work(struct fs *fs, struct question *out);
+void rollcall_end_work(struct fs *fs, enum vs_err outcome);
 
 #endif

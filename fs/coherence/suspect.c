@@ -36,45 +36,28 @@ void suspect_forget(struct fs *fs, struct inode *i)
 	mutex_unlock(&s->mutex);
 }
 
-struct all_files {
-	struct fs *fs;
-	enum suspicion kind;
-};
-
-static enum vs_err add_file(void *arg, struct inode *i)
-{
-	const struct all_files *all = arg;
-
-	suspect_add(all->fs, i, all->kind);
-	return VS_OK;
-}
-
-enum vs_err suspect_find(struct fs *fs, const struct suspect_query *q, size_t most, uint64_t *ids,
-			 size_t *count)
+size_t suspect_find(struct fs *fs, const struct suspect_query *q, size_t most, uint64_t *ids)
 {
 	struct suspects *s = &fs->coherence->suspects;
+	size_t count = 0;
 
-	*count = 0;
 	mutex_lock(&s->mutex);
 	if (s->epoch[q->kind] != q->epoch) {
-		enum vs_err err;
-
 		mutex_unlock(&s->mutex);
-		err = inode_for_each(&fs->table, add_file, &(struct all_files){fs, q->kind});
-		if (err)
-			return err;
+		for (struct inode *i = NULL; (i = inode_next(&fs->table, i));)
+			suspect_add(fs, i, q->kind);
 		mutex_lock(&s->mutex);
 	}
 	s->epoch[q->kind] = q->epoch;
-	for (struct inode *i = LIST_FIRST(&s->list[q->kind]), *next; i && *count < most; i = next) {
+	for (struct inode *i = LIST_FIRST(&s->list[q->kind]), *next; i && count < most; i = next) {
 		next = LIST_NEXT(i, suspect[q->kind]);
 		if (!q->is_due(fs, i))
 			unlist(i, q->kind);
 		else if (ids)
-			ids[(*count)++] = i->id;
+			ids[count++] = i->id;
 		else
-			++*count;
+			count++;
 	}
 	mutex_unlock(&s->mutex);
-	return VS_OK;
+	return count;
 }

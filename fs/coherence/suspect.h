@@ -27,8 +27,7 @@ struct suspect_query {
 void suspect_add(struct fs *fs, struct inode *i, enum suspicion kind);
 /* Call after the last such handle has gone, with the claim. */
 void suspect_forget(struct fs *fs, struct inode *i);
-/* *count = how many files are due, but at most `most`.  ids gets them, or is NULL.  _NOMEM. */
-enum vs_err VS_MUST_USE suspect_find(struct fs *fs, const struct suspect_query *q, size_t most,
-				     uint64_t *ids, size_t *count);
+/* How many files are due, but at most `most`.  ids gets them, or is NULL. */
+size_t suspect_find(struct fs *fs, const struct suspect_query *q, size_t most, uint64_t *ids);
 
 #endif

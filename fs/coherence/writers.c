@@ -9,8 +9,7 @@ bool writers_exist(struct fs *fs, uint64_t id)
 	struct inode *i = inode_find(&fs->table, id);
 	const bool is_own = i && (inode_draft(i) || i->mappable);
 
-	if (i)
-		inode_put(&fs->table, i);
+	inode_put(&fs->table, i);
 	return is_own || capability_is_held(fs, id, RIGHTS_OF_OWNERS | RIGHT_MAP);
 }
 
@@ -37,13 +36,15 @@ enum vs_err writers_flush(struct fs *fs, struct inode *i)
 static enum vs_err VS_MUST_USE flush_own(struct fs *fs, uint64_t id)
 {
 	const uint64_t end_ms = fs_now_ms(fs) + TIMEOUT_FAILOVER_MS;
+	struct fs_wait w = {.id = id};
 	struct inode *i;
 	enum vs_err err = inode_take(&fs->table, id, &i);
 
 	if (err)
 		return err;
 	while ((err = writers_flush(fs, i)) == VS_ERR_TIMEOUT && fs_now_ms(fs) < end_ms)
-		fs_pause_unclaimed(fs, i);
+		(void)wait_sleep(fs, &w, i, TIMEOUT_FAILOVER_MS);
+	(void)wait_end(fs, &w);
 	inode_give(&fs->table, i);
 	return err;
 }

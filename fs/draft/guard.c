@@ -1,6 +1,8 @@
 #include "fs/draft/guard.h"
 
 #include "engine/object/object_owner.h"
+#include "fs/coherence/lock_loss.h"
+#include "fs/coherence/notify.h"
 #include "fs/record/atime.h"
 #include "fs/record/hold.h"
 #include "fs/record/unreported.h"
@@ -28,7 +30,7 @@ static bool locks_are_gone(struct fs *fs, const struct inode *i)
 
 enum vs_err guard_txn_locks(struct fs *fs, struct txn *t, struct inode *i)
 {
-	enum vs_err err = locks_are_gone(fs, i) ? fs->reclaim_locks(fs) : VS_OK;
+	enum vs_err err = locks_are_gone(fs, i) ? lock_reclaim(fs) : VS_OK;
 
 	if (!err && i->locked)
 		err = require(fs, t, KEY_LOCK_HOLDER, i->id);
@@ -222,7 +224,7 @@ void guard_give_up(struct fs *fs, struct inode *i, enum vs_err err)
 				fs->config.discarding(i->id, err);
 			unreported_add(fs, i);
 			i->lacks_stores = true;
-			fs->note_dropped(fs, i->id);
+			notify_inode(fs, i->id);
 		}
 		data_discard(fs, i);
 	}

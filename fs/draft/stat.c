@@ -88,7 +88,6 @@ enum vs_err draft_stat_id(struct fs *fs, uint64_t id, struct vfs_attr *out)
 	} else if (!err && i) {
 		add_inode_state(i, out);
 	}
-	if (i)
-		inode_put(&fs->table, i);
+	inode_put(&fs->table, i);
 	return err;
 }

@@ -1,15 +1,13 @@
 #include "fs/draft/turn.h"
 
 #include "fs/record/record.h"
-
-#include <unistd.h>
+#include "fs/record/record_int.h"
 
 #define TURN_MS 250u /* the other node may have given up */
-#define POLL_US 200u
 
 static struct turn *turn_of(struct fs *fs, uint64_t id)
 {
-	return &fs->turn[id % TURNS];
+	return &fs->records->turn[id % TURNS];
 }
 
 void turn_note_refusal(struct fs *fs, uint64_t id)
@@ -47,9 +45,9 @@ bool turn_await(struct fs *fs, uint64_t id)
 {
 	const struct turn *t = turn_of(fs, id);
 	const uint64_t until_ms = t->until_ms;
-	bool has_waited = false;
+	struct fs_wait w = {.id = id};
 
-	for (; t->id == id && fs_now_ms(fs) < until_ms; has_waited = true)
-		usleep(POLL_US);
-	return has_waited;
+	for (uint64_t now_ms; t->id == id && (now_ms = fs_now_ms(fs)) < until_ms;)
+		(void)wait_sleep(fs, &w, NULL, until_ms - now_ms);
+	return wait_end(fs, &w);
 }

@@ -110,8 +110,7 @@ static enum vs_err VS_MUST_USE load(struct fs *fs, struct removal *r, bool is_di
 {
 	enum vs_err err;
 
-	if (r->u.inode)
-		inode_give(&fs->table, r->u.inode);
+	inode_give(&fs->table, r->u.inode);
 	r->u.inode = NULL;
 	err = record_lookup(fs, r->dir, r->name, &r->e);
 	if (!err)
@@ -183,8 +182,7 @@ enum vs_err vfs_remove_if(struct fs *fs, struct vfs_call *c, uint64_t dir, struc
 		dir_removed(fs, r.u.inode, &r.o);
 	else if (!err)
 		dir_name_dropped(fs, r.u.inode, &r.o, false);
-	if (r.u.inode)
-		inode_give(&fs->table, r.u.inode);
+	inode_give(&fs->table, r.u.inode);
 	if (!err)
 		*removed = r.e.object;
 	return err;

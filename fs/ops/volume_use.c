@@ -19,9 +19,14 @@ static enum vs_err note_if_inside(struct search *s, uint64_t id)
 	return err;
 }
 
-static enum vs_err see_inode(void *search, struct inode *i)
+static enum vs_err VS_MUST_USE see_open_files(struct search *s)
 {
-	return i->opens ? note_if_inside(search, i->id) : VS_OK;
+	enum vs_err err = VS_OK;
+
+	for (struct inode *i = NULL; (i = inode_next(&s->fs->table, i));)
+		if (!err && i->opens)
+			err = note_if_inside(s, i->id);
+	return err;
 }
 
 static enum vs_err see_mark(void *search, struct bytes key, struct bytes value)
@@ -39,7 +44,7 @@ static enum vs_err see_mark(void *search, struct bytes key, struct bytes value)
 enum vs_err volume_find_use(struct fs *fs, uint64_t volume, uint64_t *file)
 {
 	struct search s = {.fs = fs, .volume = volume};
-	enum vs_err err = inode_for_each(&fs->table, see_inode, &s);
+	enum vs_err err = see_open_files(&s);
 
 	/* On a single node, such marks outlast their files only after a crash. */
 	if (!err && fs->is_shared)
@@ -53,9 +58,9 @@ enum vs_err volume_find_use(struct fs *fs, uint64_t volume, uint64_t *file)
 enum vs_err volume_check_unused_here(struct fs *fs, uint64_t volume)
 {
 	struct search s = {.fs = fs, .volume = volume};
-	enum vs_err err = note_if_inside(&s, rollcall_root(fs));
+	enum vs_err err = note_if_inside(&s, fs->root);
 
 	if (!err && !s.found)
-		err = inode_for_each(&fs->table, see_inode, &s);
+		err = see_open_files(&s);
 	return !err && s.found ? VS_ERR_LOCKED : err;
 }

@@ -34,8 +34,7 @@ void atime_note(struct fs *fs, uint64_t id, const struct object *o, struct inode
 	if (!atomic_exchange(&i->atime_ns, now))
 		atomic_fetch_add(&fs->records->atimes, 1);
 	inode_dirty(&fs->table, i);
-	if (own)
-		inode_put(&fs->table, own);
+	inode_put(&fs->table, own);
 }
 
 void atime_unlist(struct fs *fs, struct inode *i)

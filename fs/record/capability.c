@@ -198,7 +198,6 @@ bool capability_may_be_own(struct fs *fs, uint64_t id, uint32_t rights)
 
 #define UNANSWERED_MAX 3u /* questions in a row, after which a mount counts as silent */
 #define GAP_MS 1000u      /* of a longer time between two looks, the daemon was suspended */
-#define LOOK_MS 50u       /* at this node's own state: no event reports its own transactions */
 
 /*
  * The pauses between two messages; the last is repeated.  A follower applies a release within a
@@ -218,11 +217,8 @@ enum holder_state {
 	HOLDER_OUT_OF_REACH, /* this node has no majority */
 };
 
-struct waiter {
-	LIST_ENTRY(waiter) link;
-	uint64_t id;
-	bool is_woken,
-		has_changed; /* under recalls.mutex; the latter: by a change of that object */
+struct recaller {
+	struct fs_wait wait; /* for the object */
 	uint32_t rights;
 	const struct terms *terms;
 	struct run_clock waited;
@@ -236,7 +232,7 @@ struct waiter {
 /* All recalls together give a mount the time of one failover. */
 static bool may_be_failing_over(struct fs *fs, uint64_t session)
 {
-	struct absent_holder *away = &fs->records->recalls.away[session % ABSENT_HOLDERS];
+	struct absent_holder *away = &fs->records->away[session % ABSENT_HOLDERS];
 	const uint64_t now_ms = fs_now_ms(fs);
 
 	if (away->session != session || now_ms > away->until_ms + TIMEOUT_CALL_MS) {
@@ -248,12 +244,12 @@ static bool may_be_failing_over(struct fs *fs, uint64_t session)
 
 static void forget_absence(struct fs *fs, uint64_t session)
 {
-	(void)atomic_compare_exchange_strong(
-		&fs->records->recalls.away[session % ABSENT_HOLDERS].session, &session, 0);
+	(void)atomic_compare_exchange_strong(&fs->records->away[session % ABSENT_HOLDERS].session,
+					     &session, 0);
 }
 
 /* Send the question, or ask whether it is still queued. */
-static enum holder_state ask(struct fs *fs, struct waiter *w)
+static enum holder_state ask(struct fs *fs, struct recaller *w)
 {
 	const uint64_t session = w->held.session;
 	const enum question_kind what = w->terms->question
@@ -261,7 +257,7 @@ static enum holder_state ask(struct fs *fs, struct waiter *w)
 						: rights_table[row_of(w->held.rights)].release;
 	/* It names the kind, since a yield may be put off for a fault that waits for this. */
 	const struct question q = {.kind = w->queued ? QUESTION_BUSY : what,
-				   .id = w->id,
+				   .id = w->wait.id,
 				   .owner = w->queued == QUESTION_BUSY ? 0 : w->queued};
 	uint8_t answer = QUEUE_IDLE;
 	bool has_answered;
@@ -296,35 +292,18 @@ static enum holder_state ask(struct fs *fs, struct waiter *w)
 
 /* --- waiting --- */
 
-void capability_note_change(struct fs *fs, uint64_t id)
-{
-	struct recalls *all = &fs->records->recalls;
-	bool wakes = false;
-
-	mutex_lock(&all->mutex);
-	for (struct waiter *w = LIST_FIRST(&all->waiters); w; w = LIST_NEXT(w, link)) {
-		/* The end of a delegation names no object. */
-		w->is_woken |= w->id == id || (!id && (w->rights & RIGHT_NAMES));
-		w->has_changed |= w->id == id;
-		wakes |= w->is_woken;
-	}
-	if (wakes)
-		cond_broadcast(&all->changed);
-	mutex_unlock(&all->mutex);
-}
-
 /* Clears w->held.rights if the holder has released them, or the object is gone. */
-static enum vs_err VS_MUST_USE look(struct fs *fs, struct waiter *w)
+static enum vs_err VS_MUST_USE look(struct fs *fs, struct recaller *w)
 {
 	struct capability now;
-	const enum vs_err err = find_above(fs, w->id, w->rights, w->held.session - 1, &now);
+	const enum vs_err err = find_above(fs, w->wait.id, w->rights, w->held.session - 1, &now);
 
 	w->held.rights = now.session == w->held.session ? now.rights : 0;
 	return err == VS_ERR_NOENT ? VS_OK : err;
 }
 
 /* A session expires a timeout after the failover that its node's crash may cause. */
-static uint64_t time_left_ms(struct fs *fs, struct waiter *w)
+static uint64_t time_left_ms(struct fs *fs, struct recaller *w)
 {
 	const uint32_t own_ms = w->terms->limit_ms == FOR_EVER ? 0 : w->terms->limit_ms;
 	const uint64_t limit_ms = own_ms ? own_ms : fs_timeout_ms(fs) + TIMEOUT_FAILOVER_MS;
@@ -334,25 +313,15 @@ static uint64_t time_left_ms(struct fs *fs, struct waiter *w)
 }
 
 /* Until the release, or the next question.  A change shows progress, and brings that forward. */
-static enum vs_err VS_MUST_USE sleep_until_due(struct fs *fs, struct waiter *w, uint32_t pause_ms)
+static enum vs_err VS_MUST_USE sleep_until_due(struct fs *fs, struct recaller *w, uint32_t pause_ms)
 {
 	const uint64_t left_ms = time_left_ms(fs, w);
 	uint64_t due_ms = clock_mono_ms() + (pause_ms < left_ms ? pause_ms : left_ms);
-	struct recalls *all = &fs->records->recalls;
 	enum vs_err err = VS_OK;
 
 	for (uint64_t now_ms; !err && w->held.rights && (now_ms = clock_mono_ms()) < due_ms;) {
-		bool has_changed;
-
-		mutex_lock(&all->mutex);
-		if (!w->is_woken)
-			(void)cond_wait_ms(&all->changed, &all->mutex,
-					   due_ms - now_ms < LOOK_MS ? (uint32_t)(due_ms - now_ms)
-								     : LOOK_MS);
-		has_changed = w->has_changed;
-		w->is_woken = w->has_changed = false;
-		mutex_unlock(&all->mutex);
-		if (has_changed && clock_mono_ms() + other_pauses_ms[0] < due_ms) {
+		if (wait_sleep(fs, &w->wait, NULL, due_ms - now_ms) &&
+		    clock_mono_ms() + other_pauses_ms[0] < due_ms) {
 			due_ms = clock_mono_ms() + other_pauses_ms[0];
 			w->pauses = 1;
 		}
@@ -361,7 +330,7 @@ static enum vs_err VS_MUST_USE sleep_until_due(struct fs *fs, struct waiter *w, 
 	return err;
 }
 
-static uint32_t next_pause_ms(struct waiter *w, enum holder_state state)
+static uint32_t next_pause_ms(struct recaller *w, enum holder_state state)
 {
 	const uint32_t n = w->pauses < PAUSES ? w->pauses++ : PAUSES - 1;
 
@@ -372,7 +341,7 @@ static uint32_t next_pause_ms(struct waiter *w, enum holder_state state)
 }
 
 /* The holder has served the question.  Clears w->held.rights if that is all.  Errors as below. */
-static enum vs_err VS_MUST_USE see_result(struct fs *fs, struct waiter *w)
+static enum vs_err VS_MUST_USE see_result(struct fs *fs, struct recaller *w)
 {
 	const struct terms *t = w->terms;
 	const bool is_first = !w->kept_until_ms;
@@ -392,7 +361,7 @@ static enum vs_err VS_MUST_USE see_result(struct fs *fs, struct waiter *w)
 }
 
 /* VS_ERR_BUSY: it is slow, or keeps the right.  VS_ERR_END: it is silent, or this node cut off. */
-static enum vs_err VS_MUST_USE recall_from_holder(struct fs *fs, struct waiter *w)
+static enum vs_err VS_MUST_USE recall_from_holder(struct fs *fs, struct recaller *w)
 {
 	const struct terms *t = w->terms;
 	enum holder_state state = HOLDER_UNKNOWN;
@@ -425,16 +394,16 @@ static enum vs_err VS_MUST_USE recall_from_holder(struct fs *fs, struct waiter *
 
 enum vs_err capability_recall(struct fs *fs, uint64_t id, uint32_t rights, enum recall what)
 {
-	struct recalls *all = &fs->records->recalls;
-	struct waiter w = {.id = id, .rights = rights, .terms = &terms_table[what]};
+	/* The end of a delegation names no object. */
+	struct recaller w = {.wait = {.id = id, .for_any = rights & RIGHT_NAMES},
+			     .rights = rights,
+			     .terms = &terms_table[what]};
 	enum vs_err err = capability_find(fs, id, rights, &w.held);
 
 	if (err || !w.held.session)
 		return err;
 	w.waited.mono_ms = fs_now_ms(fs);
-	mutex_lock(&all->mutex);
-	LIST_INSERT_HEAD(&all->waiters, &w, link);
-	mutex_unlock(&all->mutex);
+	(void)wait_sleep(fs, &w.wait, NULL, 0);
 	while (!err && w.held.session) {
 		bool is_release;
 
@@ -450,8 +419,6 @@ enum vs_err capability_recall(struct fs *fs, uint64_t id, uint32_t rights, enum 
 		if (!err)
 			err = find_above(fs, id, rights, is_release ? 0 : w.held.session, &w.held);
 	}
-	mutex_lock(&all->mutex);
-	LIST_REMOVE(&w, link);
-	mutex_unlock(&all->mutex);
+	(void)wait_end(fs, &w.wait);
 	return err == VS_ERR_END ? VS_ERR_BUSY : err;
 }

@@ -7,7 +7,7 @@
  * that the holder is at work: with five messages in the first second, and fewer later.
  *
  * A mount gives up its own share of a file before it waits, and serves recalls in a thread that
- * waits for no claim (fs/coherence/handover.h).  So two mounts do not wait for each other.
+ * waits for no claim (question.h).  So two mounts do not wait for each other.
  *
  * Thread rule: thread-safe.  On a single node, nobody else holds anything.
  */
@@ -88,7 +88,5 @@ enum recall {
  */
 enum vs_err VS_MUST_USE capability_recall(struct fs *fs, uint64_t id, uint32_t rights,
 					  enum recall what);
-/* This node has applied another one's change of object id, or of any for 0.  Does not block. */
-void capability_note_change(struct fs *fs, uint64_t id);
 
 #endif

@@ -1,5 +1,6 @@
-/* delegation: life cycle, fs->keys, and the thread that stores the queue and gives objects back. */
+/* delegation: fs->keys, recalls, and the thread that stores the queue and gives objects back. */
 #include "engine/object/object_delegation.h"
+#include "fs/coherence/coherence_int.h"
 #include "fs/record/delegation_int.h"
 
 #include <stdlib.h>
@@ -352,9 +353,41 @@ bool delegation_refuses_changes(struct fs *fs, uint64_t id)
 	return delegations_of(fs) && queue_refuses_changes(delegations_of(fs)->queue, id);
 }
 
+/* --- recalling --- */
+
+bool delegation_is_foreign(struct fs *fs, uint64_t id)
+{
+	return capability_is_held(fs, id, RIGHT_NAMES);
+}
+
+/* The holder's changes were not announced, so the lease does not replace the barrier (lease.h). */
+static enum vs_err VS_MUST_USE recall(struct fs *fs, uint64_t id, enum recall what)
+{
+	struct capability held;
+	enum vs_err err = capability_find(fs, id, RIGHT_NAMES, &held);
+
+	if (err || !held.session)
+		return err;
+	delegation_note_shared(fs, id);
+	err = capability_recall(fs, id, RIGHT_NAMES, what);
+	if (err == VS_ERR_BUSY && !replica_has_leader(fs->replica))
+		return VS_ERR_NO_QUORUM;
+	return err ? err : replica_barrier(fs->replica);
+}
+
+enum vs_err delegation_recall(struct fs *fs, uint64_t id)
+{
+	return recall(fs, id, RECALL_AWAIT);
+}
+
+bool delegation_is_withheld(struct fs *fs, uint64_t id)
+{
+	return recall(fs, id, RECALL_LOOKUP) == VS_ERR_BUSY;
+}
+
 /* --- life cycle --- */
 
-enum vs_err delegations_new(struct fs *fs, bool (*is_patient)(void *fs))
+enum vs_err delegations_new(struct fs *fs)
 {
 	static const struct keyspace_ops ops = {.get = get,
 						.scan = scan,
@@ -374,11 +407,12 @@ enum vs_err delegations_new(struct fs *fs, bool (*is_patient)(void *fs))
 	if (!fs->has_owners)
 		return VS_OK;
 	all = calloc(1, sizeof *all);
-	if (!all || !(all->queue = queue_new(fs, is_patient))) {
+	if (!all || !(all->queue = queue_new(fs))) {
 		free(all);
 		return VS_ERR_NOMEM;
 	}
 	all->base = fs->keys;
+	all->grants = fs->coherence->grants;
 	all->keys = (struct keyspace){&ops, fs};
 	worker_init(&all->worker);
 	mutex_init(&all->order);
@@ -414,14 +448,11 @@ enum vs_err delegations_resume(struct fs *fs)
 	return err ? err : drop_strays(fs);
 }
 
-enum vs_err delegations_start(struct fs *fs, replica_recall_fn recall, struct grants *grants)
+enum vs_err delegations_start(struct fs *fs)
 {
-	struct delegations *all = delegations_of(fs);
-	const enum vs_err err = worker_start(&all->worker, step, fs);
+	const enum vs_err err = worker_start(&delegations_of(fs)->worker, step, fs);
 
-	all->grants = grants;
-	if (!err && fs->config.durability != FS_DURABILITY_STRICT)
-		all->recall = recall;
+	delegations_of(fs)->may_take = !err && fs->config.durability != FS_DURABILITY_STRICT;
 	return err;
 }
 
@@ -429,7 +460,7 @@ bool delegations_stop(struct fs *fs)
 {
 	struct delegations *all = delegations_of(fs);
 
-	all->recall = NULL;
-	grants_recall_deferred(atomic_exchange(&all->grants, NULL), true);
+	all->may_take = false;
+	grants_recall_deferred(all->grants, true);
 	return worker_stop(&all->worker);
 }

@@ -25,14 +25,13 @@
 #define DELEGATION_UNUSED_MS 1000u /* within a burst */
 #define DELEGATION_SHARED_MS 30000u
 
-/* Sets fs->keys.  is_patient: see queue_new.  VS_ERR_NOMEM. */
-enum vs_err VS_MUST_USE delegations_new(struct fs *fs, bool (*is_patient)(void *fs));
+/* Sets fs->keys.  VS_ERR_NOMEM. */
+enum vs_err VS_MUST_USE delegations_new(struct fs *fs);
 void delegations_free(struct fs *fs);
 /* Store the last worker's queue, and give its delegations back.  Errors of a proposal. */
 enum vs_err VS_MUST_USE delegations_resume(struct fs *fs);
-/* Take delegations from now on.  recall withdraws the kernel's caches, with fs as its argument. */
-enum vs_err VS_MUST_USE delegations_start(struct fs *fs, replica_recall_fn recall,
-					  struct grants *grants);
+/* Take delegations from now on.  It needs the read lease. */
+enum vs_err VS_MUST_USE delegations_start(struct fs *fs);
 /* The queue and the delegations outlast this.  False: it was not started. */
 bool delegations_stop(struct fs *fs);
 

@@ -1,87 +1,36 @@
 
 #include "fs/record/inode.h"
 
+#include "fs/coherence/adopt.h"
+#include "fs/draft/data.h"
 #include "fs/record/name.h"
 
 #include <stdlib.h>
-
-enum { BUCKETS_MIN = 16 };
 
 static uint32_t stripe_of(uint64_t id)
 {
 	return (uint32_t)(id * 0x9e3779b97f4a7c15u >> 32) % INODE_STRIPES;
 }
 
-static uint32_t bucket_of(uint64_t id, uint32_t buckets)
+void inode_table_init(struct inode_table *t)
 {
-	return (uint32_t)(id * 0x9e3779b97f4a7c15u >> 38) & (buckets - 1);
-}
-
-enum vs_err inode_table_init(struct inode_table *t, inode_fn *check, inode_fn *note_in_ledger)
-{
-	*t = (struct inode_table){.check = check, .note_in_ledger = note_in_ledger};
+	*t = (struct inode_table){.dirty = {.prev = &t->dirty, .next = &t->dirty}};
 	for (uint32_t i = 0; i < INODE_STRIPES; i++) {
 		mutex_init(&t->stripe[i].lock);
 		cond_init(&t->stripe[i].claim_free);
-
-		t->stripe[i].buckets = BUCKETS_MIN;
-		t->stripe[i].bucket = calloc(BUCKETS_MIN, sizeof(struct inode *));
 	}
 	mutex_init(&t->dirty_lock);
-	t->dirty = (struct dirty_link){.prev = &t->dirty, .next = &t->dirty};
-
-	for (uint32_t i = 0; i < INODE_STRIPES; i++) {
-		if (!t->stripe[i].bucket) {
-			inode_table_fini(t);
-			return VS_ERR_NOMEM;
-		}
-	}
-	return VS_OK;
 }
 
 void inode_table_fini(struct inode_table *t)
 {
 	for (uint32_t i = 0; i < INODE_STRIPES; i++) {
-		vs_assert(!t->stripe[i].count);
-		free(t->stripe[i].bucket);
+		vs_assert(!t->stripe[i].by_id.count);
+		hash_fini(&t->stripe[i].by_id);
 		cond_fini(&t->stripe[i].claim_free);
 		mutex_fini(&t->stripe[i].lock);
 	}
 	mutex_fini(&t->dirty_lock);
-}
-
-/* Twice the buckets when there is memory for them; else chains get longer. */
-static void grow(struct inode_table *t, uint32_t s)
-{
-	uint32_t buckets = t->stripe[s].buckets * 2;
-	struct inode **to = calloc(buckets, sizeof(struct inode *));
-
-	if (!to)
-		return;
-	for (uint32_t b = 0; b < t->stripe[s].buckets; b++) {
-		struct inode *i = t->stripe[s].bucket[b];
-
-		while (i) {
-			struct inode *next = i->next;
-			uint32_t n = bucket_of(i->id, buckets);
-
-			i->next = to[n];
-			to[n] = i;
-			i = next;
-		}
-	}
-	free(t->stripe[s].bucket);
-	t->stripe[s].bucket = to;
-	t->stripe[s].buckets = buckets;
-}
-
-static struct inode *find(struct inode_table *t, uint32_t s, uint64_t id)
-{
-	struct inode *i = t->stripe[s].bucket[bucket_of(id, t->stripe[s].buckets)];
-
-	while (i && i->id != id)
-		i = i->next;
-	return i;
 }
 
 enum vs_err inode_get(struct inode_table *t, uint64_t id, struct inode **out)
@@ -90,21 +39,12 @@ enum vs_err inode_get(struct inode_table *t, uint64_t id, struct inode **out)
 	struct inode *i;
 
 	mutex_lock(&t->stripe[s].lock);
-	i = find(t, s, id);
-	if (!i) {
-		i = calloc(1, sizeof *i);
-		if (i) {
-			struct inode **head;
-
-			if (t->stripe[s].count >= t->stripe[s].buckets)
-				grow(t, s);
-			head = &t->stripe[s].bucket[bucket_of(id, t->stripe[s].buckets)];
-			i->id = id;
-			i->next = *head;
-			*head = i;
-			t->stripe[s].count++;
-			atomic_fetch_add_explicit(&t->count, 1, memory_order_relaxed);
-		}
+	i = hash_find(&t->stripe[s].by_id, id);
+	if (!i && (i = calloc(1, sizeof *i))) {
+		i->id = id;
+		hash_add(&t->stripe[s].by_id, &i->link, id);
+		LIST_INSERT_HEAD(&t->stripe[s].all, i, sibling);
+		atomic_fetch_add_explicit(&t->count, 1, memory_order_relaxed);
 	}
 	if (i)
 		i->refs++;
@@ -119,7 +59,7 @@ struct inode *inode_find(struct inode_table *t, uint64_t id)
 	struct inode *i;
 
 	mutex_lock(&t->stripe[s].lock);
-	i = find(t, s, id);
+	i = hash_find(&t->stripe[s].by_id, id);
 	if (i)
 		i->refs++;
 	mutex_unlock(&t->stripe[s].lock);
@@ -128,26 +68,32 @@ struct inode *inode_find(struct inode_table *t, uint64_t id)
 
 void inode_put(struct inode_table *t, struct inode *i)
 {
-	uint32_t s = stripe_of(i->id);
+	const uint32_t s = i ? stripe_of(i->id) : 0;
 
+	if (!i)
+		return;
 	mutex_lock(&t->stripe[s].lock);
 	vs_assert(i->refs > 0);
 	if (--i->refs) {
 		i = NULL;
 	} else {
-		struct inode **p = &t->stripe[s].bucket[bucket_of(i->id, t->stripe[s].buckets)];
-
-		vs_assert(!i->claimed && !i->opens && !inode_draft(i) && !i->dirty.next);
+		vs_assert(!i->claimant && !i->opens && !inode_draft(i) && !i->dirty.next);
 		vs_assert(i->name == NAME_LINKED && !i->lock_cache);
-		while (*p != i)
-			p = &(*p)->next;
-		*p = i->next;
-		t->stripe[s].count--;
+		hash_remove(&t->stripe[s].by_id, &i->link);
+		LIST_REMOVE(i, sibling);
 		atomic_fetch_sub_explicit(&t->count, 1, memory_order_relaxed);
 	}
 	mutex_unlock(&t->stripe[s].lock);
-
 	free(i);
+}
+
+bool inode_is_open(struct inode_table *t, uint64_t id, bool for_writing)
+{
+	struct inode *i = inode_find(t, id);
+	const bool is_open = i && (for_writing ? i->writers : i->opens);
+
+	inode_put(t, i);
+	return is_open;
 }
 
 enum background_thread inode_thread_kind(const struct inode_table *t, pthread_t thread)
@@ -159,26 +105,21 @@ enum background_thread inode_thread_kind(const struct inode_table *t, pthread_t 
 	return kind;
 }
 
-void inode_wait_for(struct inode_table *t, pthread_t owner, struct cond *done, struct mutex *m)
-{
-	const bool held_up = inode_thread_kind(t, owner) != THREAD_KINDS &&
-			     inode_thread_kind(t, pthread_self()) == THREAD_KINDS;
-
-	t->held_up += held_up;
-	cond_wait(done, m);
-	t->held_up -= held_up;
-}
-
 void inode_claim(struct inode_table *t, struct inode *i)
 {
 	uint32_t s = stripe_of(i->id);
 
 	mutex_lock(&t->stripe[s].lock);
 	vs_assert(i->refs > 0);
-	while (i->claimed)
-		inode_wait_for(t, i->claimant, &t->stripe[s].claim_free, &t->stripe[s].lock);
+	while (i->claimant) {
+		const bool held_up = inode_thread_kind(t, i->claimant) != THREAD_KINDS &&
+				     inode_thread_kind(t, pthread_self()) == THREAD_KINDS;
+
+		t->held_up += held_up;
+		cond_wait(&t->stripe[s].claim_free, &t->stripe[s].lock);
+		t->held_up -= held_up;
+	}
 	i->claimant = pthread_self();
-	i->claimed = true;
 	mutex_unlock(&t->stripe[s].lock);
 }
 
@@ -189,12 +130,11 @@ static bool claim_within(struct inode_table *t, struct inode *i, uint32_t ms)
 
 	mutex_lock(&t->stripe[s].lock);
 	/* The stripe's other inodes wake it too, so a wake-up counts as a millisecond. */
-	for (; i->claimed && ms; ms--)
+	for (; i->claimant && ms; ms--)
 		(void)cond_wait_ms(&t->stripe[s].claim_free, &t->stripe[s].lock, 1);
-	was_free = !i->claimed;
+	was_free = !i->claimant;
 	if (was_free)
 		i->claimant = pthread_self();
-	i->claimed = true;
 	mutex_unlock(&t->stripe[s].lock);
 	return was_free;
 }
@@ -211,21 +151,15 @@ bool inode_claim_soon(struct inode_table *t, struct inode *i)
 	return claim_within(t, i, WAIT_MS);
 }
 
-void inode_note_in_ledger(const struct inode_table *t, const struct inode *i)
-{
-	if (t->note_in_ledger)
-		t->note_in_ledger(i);
-}
-
 void inode_unclaim(struct inode_table *t, struct inode *i)
 {
 	uint32_t s = stripe_of(i->id);
 
-	t->check(i);
-	inode_note_in_ledger(t, i);
+	data_check(i);
+	adopt_note(i);
 	mutex_lock(&t->stripe[s].lock);
-	vs_assert(i->claimed);
-	i->claimed = false;
+	vs_assert(i->claimant);
+	i->claimant = 0;
 	cond_broadcast(&t->stripe[s].claim_free);
 	mutex_unlock(&t->stripe[s].lock);
 }
@@ -241,30 +175,26 @@ enum vs_err inode_take(struct inode_table *t, uint64_t id, struct inode **out)
 
 void inode_give(struct inode_table *t, struct inode *i)
 {
-	inode_unclaim(t, i);
+	if (i)
+		inode_unclaim(t, i);
 	inode_put(t, i);
 }
 
 enum vs_err inode_take2(struct inode_table *t, uint64_t a, uint64_t b, struct inode **ia,
 			struct inode **ib)
 {
-	bool swap = a > b;
-	struct inode *lo = NULL, *hi = NULL;
-	enum vs_err err = VS_OK;
+	enum vs_err err;
 
 	vs_assert(a != b || !a);
-	if (swap ? b : a)
-		err = inode_take(t, swap ? b : a, &lo);
-	if (!err && (swap ? a : b)) {
-		err = inode_take(t, swap ? a : b, &hi);
-		if (err && lo)
-			inode_give(t, lo);
+	if (a > b)
+		return inode_take2(t, b, a, ib, ia);
+	*ia = *ib = NULL;
+	err = a ? inode_take(t, a, ia) : VS_OK;
+	if (!err && b && (err = inode_take(t, b, ib))) {
+		inode_give(t, *ia);
+		*ia = NULL;
 	}
-	if (err)
-		return err;
-	*ia = swap ? hi : lo;
-	*ib = swap ? lo : hi;
-	return VS_OK;
+	return err;
 }
 
 static void link_behind(struct dirty_link *before, struct dirty_link *l)
@@ -341,83 +271,18 @@ struct inode *inode_next_dirty(struct inode_table *t, struct inode_walk *w)
 	return i;
 }
 
-uint64_t inode_next(struct inode_table *t, uint32_t stripe, uint64_t id,
-		    bool (*is)(const void *arg, const struct inode *i), const void *arg)
+struct inode *inode_next(struct inode_table *t, struct inode *last)
 {
-	uint64_t next = 0;
+	const uint32_t first = last ? stripe_of(last->id) : 0;
+	struct inode *i = NULL;
 
-	mutex_lock(&t->stripe[stripe].lock);
-	for (uint32_t b = 0; b < t->stripe[stripe].buckets; b++)
-		for (const struct inode *i = t->stripe[stripe].bucket[b]; i; i = i->next)
-			if (i->id > id && (!next || i->id < next) && is(arg, i))
-				next = i->id;
-	mutex_unlock(&t->stripe[stripe].lock);
-	return next;
-}
-
-struct inode *inode_any_open(struct inode_table *t)
-{
-	for (uint32_t s = 0; s < INODE_STRIPES; s++) {
-		struct inode *i = NULL;
-
+	for (uint32_t s = first; !i && s < INODE_STRIPES; s++) {
 		mutex_lock(&t->stripe[s].lock);
-		for (uint32_t b = 0; b < t->stripe[s].buckets && !i; b++)
-			for (i = t->stripe[s].bucket[b]; i && !i->handles && i->name != NAME_KEPT;)
-				i = i->next;
+		i = last && s == first ? LIST_NEXT(last, sibling) : LIST_FIRST(&t->stripe[s].all);
 		if (i)
 			i->refs++;
 		mutex_unlock(&t->stripe[s].lock);
-		if (i)
-			return i;
 	}
-	return NULL;
-}
-
-static size_t list_ids(const struct inode_table *t, uint32_t stripe, uint64_t *ids)
-{
-	size_t count = 0;
-
-	for (uint32_t b = 0; b < t->stripe[stripe].buckets; b++) {
-		for (const struct inode *i = t->stripe[stripe].bucket[b]; i; i = i->next) {
-			if (ids)
-				ids[count] = i->id;
-			count++;
-		}
-	}
-	return count;
-}
-
-static enum vs_err VS_MUST_USE copy_ids(struct inode_table *t, uint32_t stripe, uint64_t **ids,
-					size_t *count)
-{
-	mutex_lock(&t->stripe[stripe].lock);
-	*count = list_ids(t, stripe, NULL);
-	*ids = *count ? calloc(*count, sizeof **ids) : NULL;
-	if (*ids)
-		(void)list_ids(t, stripe, *ids);
-	mutex_unlock(&t->stripe[stripe].lock);
-	return *count && !*ids ? VS_ERR_NOMEM : VS_OK;
-}
-
-enum vs_err inode_for_each(struct inode_table *t, enum vs_err (*visit)(void *arg, struct inode *i),
-			   void *arg)
-{
-	enum vs_err err = VS_OK;
-
-	for (uint32_t stripe = 0; stripe < INODE_STRIPES && !err; stripe++) {
-		uint64_t *ids;
-		size_t count;
-
-		err = copy_ids(t, stripe, &ids, &count);
-		for (size_t n = 0; !err && n < count; n++) {
-			struct inode *i = inode_find(t, ids[n]);
-
-			if (i) {
-				err = visit(arg, i);
-				inode_put(t, i);
-			}
-		}
-		free(ids);
-	}
-	return err;
+	inode_put(t, last);
+	return i;
 }

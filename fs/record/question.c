@@ -1,6 +1,14 @@
 #include "fs/record/question.h"
 
+#include "engine/base/clock.h"
+#include "fs/coherence/coherence_int.h"
+#include "fs/coherence/deadlock.h"
+#include "fs/coherence/lock.h"
+#include "fs/coherence/rollcall.h"
+#include "fs/record/delegation.h"
 #include "fs/record/record.h"
+
+#include <string.h>
 
 #define QUESTION_LEN 17u
 #define PROBE_LEN 50u
@@ -34,7 +42,10 @@ static bool is_known(uint8_t kind)
 	       (kind >= QUESTION_RECALL && kind <= QUESTION_USES);
 }
 
-bool question_decode(struct bytes b, struct question *out)
+/* --- answering --- */
+
+/* False: it is malformed, or of an unknown kind. */
+static bool decode(struct bytes b, struct question *out)
 {
 	const uint8_t *p = b.p;
 
@@ -45,4 +56,81 @@ bool question_decode(struct bytes b, struct question *out)
 		out->probe = (struct lock_probe){get_le64(p + 17), get_le64(p + 25),
 						 get_le64(p + 33), get_le64(p + 41), p[49]};
 	return true;
+}
+
+/* It needs the mutex.  False: the queue is full. */
+static bool enqueue(struct fs *fs, const struct question *q)
+{
+	struct coherence *co = fs->coherence;
+
+	if (co->handover_count == HANDOVERS_MAX)
+		return false;
+	co->handover[co->handover_count] = *q;
+	co->handover[co->handover_count++].queued_ns = clock_mono_ns();
+	worker_wake(&fs->handover);
+	return true;
+}
+
+static enum queue_answer answer_from_queue(struct fs *fs, const struct question *q)
+{
+	struct coherence *co = fs->coherence;
+	bool busy = false, was_idle;
+
+	mutex_lock(&co->mutex);
+	was_idle = !co->handover_count;
+	if (q->kind == QUESTION_BUSY) {
+		for (uint32_t n = 0; n < co->handover_count; n++)
+			busy |= co->handover[n].id == q->id &&
+				(!q->owner || co->handover[n].kind == q->owner);
+	} else {
+		busy = enqueue(fs, q);
+	}
+	mutex_unlock(&co->mutex);
+	if (!busy)
+		return QUEUE_IDLE;
+	if (was_idle)
+		return QUEUE_BUSY_ANEW;
+	return replica_has_leader(fs->replica) ? QUEUE_BUSY : QUEUE_WITHOUT_LEADER;
+}
+
+uint8_t question_answer(void *arg, struct bytes question)
+{
+	struct question q;
+
+	if (!decode(question, &q))
+		return 0;
+	if (q.kind == QUESTION_FCNTL || q.kind == QUESTION_FLOCK)
+		return (uint8_t)lock_fate(arg, &q);
+	if (q.kind == QUESTION_RECALL)
+		delegation_answer(arg, q.id);
+	else if (q.kind == QUESTION_PROBE)
+		deadlock_receive(arg, &q);
+	else
+		return q.kind >= QUESTION_SAVE_ALL ? rollcall_answer(arg, &q)
+						   : (uint8_t)answer_from_queue(arg, &q);
+	return 0;
+}
+
+bool question_peek(struct fs *fs, uint32_t n, struct question *out)
+{
+	struct coherence *co = fs->coherence;
+	bool exists;
+
+	mutex_lock(&co->mutex);
+	exists = n < co->handover_count;
+	if (exists)
+		*out = co->handover[n];
+	mutex_unlock(&co->mutex);
+	return exists;
+}
+
+void question_remove(struct fs *fs, uint32_t n)
+{
+	struct coherence *co = fs->coherence;
+
+	mutex_lock(&co->mutex);
+	vs_assert(n < co->handover_count);
+	memmove(co->handover + n, co->handover + n + 1,
+		(--co->handover_count - n) * sizeof *co->handover);
+	mutex_unlock(&co->mutex);
 }

@@ -29,7 +29,7 @@ enum question_kind {
 	QUESTION_USES,  /* does that mount use the volume? (rollcall.h) */
 };
 
-/* The answers to the questions that are queued (fs/coherence/handover.h), and to QUESTION_BUSY. */
+/* The answers to the questions that are queued , and to QUESTION_BUSY. */
 enum queue_answer {
 	QUEUE_IDLE, /* or full */
 	QUEUE_BUSY,
@@ -52,7 +52,10 @@ struct question {
 
 /* False: the session did not answer soon. */
 bool question_ask(struct fs *fs, uint64_t session, const struct question *q, uint8_t *answer);
-/* False: it is malformed, or of an unknown kind. */
-bool question_decode(struct bytes b, struct question *out);
+/* For replica_set_answer.  Does not block: a recall waits in a queue for fs->handover. */
+uint8_t question_answer(void *fs, struct bytes question);
+/* For that thread.  Others only append, so position n stays valid.  False: it is behind the end. */
+bool question_peek(struct fs *fs, uint32_t n, struct question *out);
+void question_remove(struct fs *fs, uint32_t n);
 
 #endif

@@ -30,8 +30,8 @@ struct queue_ticket {
 	uint64_t batch, losses;
 };
 
-/* is_patient: as for replica_set_patience, with fs as its argument.  NULL: out of memory. */
-struct queue *queue_new(struct fs *fs, bool (*is_patient)(void *fs));
+/* NULL: out of memory. */
+struct queue *queue_new(struct fs *fs);
 void queue_free(struct queue *q);
 /* Store what the last worker has left.  Call first.  A loss is no error. */
 enum vs_err VS_MUST_USE queue_resume(struct queue *q);

@@ -88,12 +88,9 @@ static bool was_written_lately(struct fs *fs, const struct pass *p)
 static bool is_in_use(struct fs *fs, const struct pass *p)
 {
 	const struct object *o = &p->last.o;
-	struct inode *i = S_ISDIR(o->mode) ? NULL : inode_find(&fs->table, p->last.e.object);
-	bool open = i && i->opens;
+	bool open = !S_ISDIR(o->mode) && inode_is_open(&fs->table, p->last.e.object, false);
 	bool written = S_ISREG(o->mode) && was_written_lately(fs, p);
 
-	if (i)
-		inode_put(&fs->table, i);
 	return ((open || written) && o->nlink == 1) || (o->session && !object_is_abandoned(o));
 }
 

@@ -3,6 +3,7 @@
 #include "engine/base/timeouts.h"
 #include "engine/object/object_removed.h"
 #include "engine/object/object_reserve.h"
+#include "fs/draft/compact.h"
 #include "fs/record/aside.h"
 #include "fs/record/quota.h"
 #include "fs/record/record_int.h"
@@ -203,8 +204,8 @@ static enum vs_err VS_MUST_USE compact(struct fs *fs, struct need *n)
 	if (replica_has_tier(fs->replica) || n->len >= n->space->total_bytes ||
 	    (!n->was_refused && !is_in_headroom(fs, n->space, n->left, n->len)))
 		return VS_OK;
-	while (!err && fs->compact_for_writer(fs, is_met(n) ? usable_for(fs, n->left, n->len) : 0,
-					      &first_pass)) {
+	while (!err && compact_for_writer(fs, is_met(n) ? usable_for(fs, n->left, n->len) : 0,
+					  &first_pass)) {
 		n->has_gained = true;
 		err = measure(fs, n->space, n->left);
 		if (is_met(n) && usable_for(fs, n->left, n->len))
@@ -213,32 +214,20 @@ static enum vs_err VS_MUST_USE compact(struct fs *fs, struct need *n)
 	return err;
 }
 
-struct open_removed {
-	struct fs *fs;
-	uint64_t bytes;
-};
-
-static enum vs_err add_if_removed(void *arg, struct inode *i)
-{
-	struct open_removed *sum = arg;
-	struct object_raw raw;
-	struct object o;
-
-	if (i->opens && !record_get(sum->fs, i->id, &raw, &o) && !o.nlink)
-		sum->bytes += object_claimed_bytes(sum->fs->keys, i->id, &o);
-	return VS_OK;
-}
-
 /* replica_returning_bytes, without the removed files that are open here. */
 static uint64_t returning_bytes(struct fs *fs)
 {
 	const uint64_t bytes = replica_returning_bytes(fs->replica);
-	struct open_removed open = {.fs = fs};
+	uint64_t open_bytes = 0;
+	struct object_raw raw;
+	struct object o;
 
-	if (!bytes || bytes == REPLICA_WITHHELD ||
-	    inode_for_each(&fs->table, add_if_removed, &open))
+	if (!bytes || bytes == REPLICA_WITHHELD)
 		return bytes;
-	return bytes > open.bytes ? bytes - open.bytes : 0;
+	for (struct inode *i = NULL; (i = inode_next(&fs->table, i));)
+		if (i->opens && !record_get(fs, i->id, &raw, &o) && !o.nlink)
+			open_bytes += object_claimed_bytes(fs->keys, i->id, &o);
+	return bytes > open_bytes ? bytes - open_bytes : 0;
 }
 
 /*

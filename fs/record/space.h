@@ -6,7 +6,7 @@
  *
  *   1. It waits for the tier to evict, for the cleaner to end a shortage on a copy-on-write disk,
  *      or for a cluster to leave out a disk that others have filled.
- *   2. It takes steps of compaction, which frees dead bytes (fs/background/compact.h).  That starts
+ *   2. It takes steps of compaction, which frees dead bytes (fs/draft/compact.h).  That starts
  *      early, because a rewrite needs space before it gives some.
  *   3. It collects deleted data, and gives up the versions that truncating handles keep (aside.h).
  *   4. It waits for what is about to come back: removed files in their grace period, a deleted

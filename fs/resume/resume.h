@@ -26,9 +26,6 @@
 /* Enter h, which that request opens.  VS_ERR_NOMEM: the ledger is full. */
 enum vs_err VS_MUST_USE resume_track(struct fs *fs, struct vfs_handle *h, uint64_t request,
 				     uint64_t *number);
-/* For inode_table.note_in_ledger. */
-struct inode;
-void resume_note(const struct inode *i);
 
 /*
  * Whether h may be opened.  A database's processes share state that refers to its files.  So a file

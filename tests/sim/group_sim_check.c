@@ -281,17 +281,13 @@ enum vs_err group_delete_all(struct call *u)
 
 enum vs_err group_forget_all(struct call *u)
 {
-	struct inode *i;
+	bool is_open = false;
 
-	while ((i = inode_any_open(&u->fs->table))) {
-		const bool open = i->handles != NULL;
-
+	for (struct inode *i = NULL; (i = inode_next(&u->fs->table, i));) {
+		is_open |= i->opens != 0;
 		vfs_forget(u->fs, i->id);
-		inode_put(&u->fs->table, i);
-		if (open)
-			return VS_ERR_BUSY; /* a late RELEASE needs time to pass */
 	}
-	return VS_OK;
+	return is_open ? VS_ERR_BUSY : VS_OK; /* a late RELEASE needs time to pass */
 }
 
 enum vs_err group_check_empty(struct call *u)

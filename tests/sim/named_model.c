@@ -305,10 +305,8 @@ enum vs_err nm_delete_all(struct fs *fs)
 	}
 	for (uint64_t n = 0; n < NM_SNAPSHOTS && !err; n++)
 		err = gone(snapshot_delete(replica_store(fs->replica), 0, name_of(n)));
-	while ((i = inode_any_open(&fs->table))) {
+	for (i = NULL; (i = inode_next(&fs->table, i));)
 		vfs_forget(fs, i->id);
-		inode_put(&fs->table, i);
-	}
 	if (!err)
 		err = vfs_restore_sweep(fs, NULL);
 	while (!err && recovered_evict(fs, 0))

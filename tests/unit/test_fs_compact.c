@@ -1,6 +1,6 @@
 /* Dead bytes come back (V36), what is shared stays shared, and a name keeps one whole version. */
 #include "engine/snapshot/snapshots.h"
-#include "fs/background/compact.h"
+#include "fs/draft/compact.h"
 #include "fs/ops/ops.h"
 #include "fs/ops/writeback.h"
 #include "fs/record/space.h"

@@ -5,7 +5,7 @@
  * put together.
  */
 #include "fs/background/background.h"
-#include "fs/background/compact.h"
+#include "fs/draft/compact.h"
 #include "fs/ops/ops.h"
 #include "fs/ops/writeback.h"
 #include "fs/record/atime.h"

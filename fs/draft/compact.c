@@ -1,4 +1,4 @@
-#include "fs/background/compact.h"
+#include "fs/draft/compact.h"
 
 #include "engine/object/object_compact.h"
 #include "fs/draft/rewrite.h"
@@ -85,16 +85,6 @@ static void give(struct compactor *c)
 
 /* --- the files of a pass --- */
 
-static bool is_written_here(struct fs *fs, uint64_t id)
-{
-	struct inode *i = inode_find(&fs->table, id);
-	const bool is_written = i && handles_write(i);
-
-	if (i)
-		inode_put(&fs->table, i);
-	return is_written;
-}
-
 static bool add_record(void *arg, struct bytes key, struct bytes value)
 {
 	struct compactor *c = arg;
@@ -105,19 +95,17 @@ static bool add_record(void *arg, struct bytes key, struct bytes value)
 }
 
 /* Keep the lowest ids behind the last file, in order. */
-static enum vs_err add_open_file(void *arg, struct inode *i)
+static void add_open_file(struct compactor *c, const struct inode *i)
 {
-	struct compactor *c = arg;
 	uint32_t n;
 
 	if (!handles_write(i) || i->id <= c->file ||
 	    (c->id_count == FILE_BATCH && i->id > c->ids[FILE_BATCH - 1]))
-		return VS_OK;
+		return;
 	c->id_count += c->id_count < FILE_BATCH;
 	for (n = c->id_count - 1; n && c->ids[n - 1] > i->id; n--)
 		c->ids[n] = c->ids[n - 1];
 	c->ids[n] = i->id;
-	return VS_OK;
 }
 
 /* VS_ERR_END. */
@@ -125,11 +113,12 @@ static enum vs_err VS_MUST_USE list_files(struct fs *fs, struct compactor *c)
 {
 	uint64_t next = c->file + 1;
 	struct key prefix, first;
-	enum vs_err err;
+	enum vs_err err = VS_OK;
 
 	c->id_count = c->next_id = 0;
 	if (replica_is_remote(fs->replica)) {
-		err = inode_for_each(&fs->table, add_open_file, c);
+		for (struct inode *i = NULL; (i = inode_next(&fs->table, i));)
+			add_open_file(c, i);
 	} else {
 		key_kind(&prefix, KEY_OBJECT);
 		key_u64(&first, KEY_OBJECT, next);
@@ -194,7 +183,7 @@ static void begin_file(struct fs *fs, struct compactor *c, uint64_t id)
 	w->volume = o.alloc_bytes ? crowded_volume_of(fs, id) : 0;
 	now = fs_now(fs);
 	c->is_changing = o.ctime_ns > now - CHANGING_NS && o.ctime_ns < now + CHANGING_NS;
-	c->is_written_here = is_written_here(fs, id);
+	c->is_written_here = inode_is_open(&fs->table, id, true);
 	c->is_in_file = !find_content(fs, c, &o) &&
 			!object_snapshot_index(fs->keys, w->content, &w->snapshot_index);
 	/* Its owner may finish without another byte dying. */
@@ -455,8 +444,7 @@ void compact_pass(struct fs *fs)
 		;
 }
 
-/* See fs->compact_for_writer. */
-static bool compact_for_writer(struct fs *fs, uint64_t free_bytes, uint64_t *first_pass)
+bool compact_for_writer(struct fs *fs, uint64_t free_bytes, uint64_t *first_pass)
 {
 	struct compactor *c = fs->compactor;
 	bool goes_on;
@@ -499,36 +487,24 @@ enum vs_err compact_all(struct fs *fs, const struct vs_progress *progress, uint6
 	return VS_OK;
 }
 
-static struct compactor *make_compactor(struct fs *fs)
+enum vs_err compactor_new(struct fs *fs)
 {
-	struct compactor *c = calloc(1, sizeof *c);
+	struct compactor *c = fs->compactor = calloc(1, sizeof *c);
 
 	if (!c)
-		return NULL;
+		return VS_ERR_NOMEM;
 	mutex_init(&c->mutex);
 	cond_init(&c->idle);
 	c->last.is_unfinished = true;
 	c->ended_ms = fs_now_ms(fs);
-	return c;
-}
-
-enum vs_err compactor_new(struct fs *fs)
-{
-	fs->compactor = make_compactor(fs);
-	fs->compact_for_writer = compact_for_writer;
-	return fs->compactor ? VS_OK : VS_ERR_NOMEM;
-}
-
-static void free_compactor(struct compactor *c)
-{
-	if (!c)
-		return;
-	cond_fini(&c->idle);
-	mutex_fini(&c->mutex);
-	free(c);
+	return VS_OK;
 }
 
 void compactor_free(struct fs *fs)
 {
-	free_compactor(fs->compactor);
+	if (!fs->compactor)
+		return;
+	cond_fini(&fs->compactor->idle);
+	mutex_fini(&fs->compactor->mutex);
+	free(fs->compactor);
 }

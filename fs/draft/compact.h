@@ -35,6 +35,11 @@ void compactor_free(struct fs *fs);
 
 /* One bounded step in the background.  Returns the milliseconds until the next. */
 uint32_t compact_step(struct fs *fs);
+/*
+ * One step for a write; free_bytes is 0 if it does not fit.  *first_pass is 0 for a write's first
+ * step.  False: there is nothing more to gain.
+ */
+bool compact_for_writer(struct fs *fs, uint64_t free_bytes, uint64_t *first_pass);
 /* The rest of the pass that is under way or due, for a file system without threads. */
 void compact_pass(struct fs *fs);
 /* Rewrite all that reaches the least threshold.  Adds the gain to *freed_bytes.  VS_ERR_INTR. */
