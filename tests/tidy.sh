@@ -29,9 +29,8 @@ FOLDERS='engine/base engine/crypt engine/log engine/tree engine/store
 # All that the file system may include from below.  These headers include only each other.
 FS_API='^(consensus/(replica/(replica|outcome)|wire/replica_mount)|engine/base/[a-z_]*|engine/tree/tree_limits|engine/store/(chunk_status|keyspace|txn|keys|versioning_record|volume_record)|'
 FS_API=$FS_API'engine/object/object(_absence|_acl|_api|_compact|_date|_delegation|_lifetime|_lock|_owner|_recover|_removed|_reserve|_session|_versions)?|engine/object/stored_digest|engine/snapshot/(snapshot_file|staging))[.]h$'
-# All that the gateway may use of the file system and the tier: one header, and the file that implements it.
+# All that the gateway may use of the file system and the tier: one header, and the functions that it declares.
 GATEWAY_HEADER=fs/api/files.h
-GATEWAY_SOURCE=fs/files.c
 # A *_int.h header is private to its folder, except that the subfolders of the store and of the tier share those of their parent.
 SHARED_PRIVATE='^(engine/store/[a-z]+ engine/store/(store|replog)|engine/tier/[a-z]+ engine/tier/[a-z_]+)_int[.]h$'
 # The headers of the store's parts are private to it, except that these folders work on its tree.
@@ -185,13 +184,13 @@ check_cycles()
 # A header of another folder could declare what the gateway must not include.
 check_gateway_calls()
 {
-	symbols | awk -v source=$GATEWAY_SOURCE '
-	$3 != "U" && $1 ~ /^(fs|engine\/tier)\// && $1 != source {owner[$2] = $1}
+	symbols | awk -v header=$GATEWAY_HEADER -v declared=" $(grep -o 'files_[a-z_]*(' $GATEWAY_HEADER 2>/dev/null | tr '(\n' '  ')" '
+	$3 != "U" && $1 ~ /^(fs|engine\/tier)\// && !index(declared, " " $2 " ") {owner[$2] = $1}
 	$3 == "U" && $1 ~ /^tools\/s3\/(server|wire)\// {user[$2] = $1}
 	END {
 		for (name in user)
 			if (name in owner)
-				print user[name] ":1: calls " name " of " owner[name] ", not through " source
+				print user[name] ":1: calls " name " of " owner[name] ", which is not in " header
 	}'
 }
 
@@ -358,9 +357,10 @@ selftest_cycles()
 selftest_gateway()
 {
 	rm -rf "${dir:?}"/*
-	seed fs/files.c 'void allowed(void) {}'
+	seed fs/api/files.h '/* */' '#ifndef F_H' '#define F_H' 'void files_allowed(void);'
+	seed fs/files.c 'void files_allowed(void) {}'
 	seed fs/ops/a.c 'void hidden(void) {}'
-	seed tools/s3/server/a.c 'void allowed(void), hidden(void);' 'void f(void) { allowed(); hidden(); }'
+	seed tools/s3/server/a.c 'void files_allowed(void), hidden(void);' 'void f(void) { files_allowed(); hidden(); }'
 	for f in fs/files fs/ops/a tools/s3/server/a; do
 		mkdir -p "$dir/build/release/obj/${f%/*}"
 		${CC:-cc} -c "$dir/$f.c" -o "$dir/build/release/obj/$f.o" || exit 1

@@ -139,9 +139,15 @@ enum vs_err object_dirent_decode(struct bytes key, struct bytes v, struct object
 
 enum vs_err object_get(struct keyspace *ks, uint64_t id, struct object_raw *raw, struct object *out)
 {
+	struct object_raw own;
 	struct key k;
 	enum vs_err err;
 
+	if (!raw) {
+		err = object_get(ks, id, &own, out);
+		out->tail = bytes_of(NULL, 0);
+		return err;
+	}
 	key_u64(&k, KEY_OBJECT, id);
 	err = keyspace_get(ks, &k, raw->b, sizeof raw->b, &raw->len);
 	if (!err && raw->len > sizeof raw->b)

@@ -150,7 +150,7 @@ struct bytes object_path_next(struct bytes *path);
 
 /* --- reading ------------------------------------------------------------------ */
 
-/* Read and decode the record; out->tail points into raw.  VS_ERR_NOENT. */
+/* Read and decode the record; out->tail points into raw, or is empty for NULL.  VS_ERR_NOENT. */
 enum vs_err VS_MUST_USE object_get(struct keyspace *ks, uint64_t id, struct object_raw *raw,
 				   struct object *out);
 /* VS_ERR_NOENT. */

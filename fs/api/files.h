@@ -2,7 +2,7 @@
  * files: the file system for users that have no kernel and work with whole files.
  *
  * This is all that the S3 endpoint sees of fs/.  It includes no other header of fs/, so drafts,
- * owners, the kernel's caches and the inode table stay hidden.  fs/files.c implements it.
+ * owners, the kernel's caches and the inode table stay hidden.
  *
  * Such a user reads only what is committed, and changes a name in one transaction that may depend
  * on what has the name.  It also does what the kernel does for a mount: it checks permissions with
@@ -335,7 +335,10 @@ enum vs_err VS_MUST_USE files_set_mtime(struct fs *fs, const struct files_user *
 enum vs_err VS_MUST_USE files_remove_xattr(struct fs *fs, const struct files_user *user,
 					   uint64_t id, struct bytes name);
 
-/* Whether any mount may have directory id as a bind mount or working directory.  It asks them. */
+/*
+ * Whether any mount may have directory id as a bind mount or working directory (V35).  It asks
+ * them, and is true also if that cannot be found out quickly.
+ */
 bool files_may_be_held(struct fs *fs, uint64_t id);
 
 /*

@@ -85,21 +85,20 @@ void cache_await_fences(struct fs *fs, uint64_t dir)
 
 bool cache_is_current(struct fs *fs, uint64_t id)
 {
-	return !coherence_is_shared(fs) ||
+	return !fs->is_shared ||
 	       (fs->coherence->grants &&
 		(replica_lease_covers(fs->replica, id).object || delegation_is_held(fs, id)));
 }
 
 static enum vs_err VS_MUST_USE fresh(struct fs *fs, uint64_t id, const struct vs_cancel *cancel)
 {
-	struct object_raw raw;
 	struct object o;
 	enum vs_err err = VS_OK;
 
 	if (!replica_clustered(fs->replica))
 		return VS_OK;
 	/* The creation of an object is not announced, so a missing one proves nothing. */
-	if (!id || !cache_is_current(fs, id) || object_get(fs->keys, id, &raw, &o) ||
+	if (!id || !cache_is_current(fs, id) || object_get(fs->keys, id, NULL, &o) ||
 	    (o.flags & OBJECT_IN_RECOVERED))
 		err = replica_lease_barrier(fs->replica, fs->coherence->grants ? id : 0, cancel);
 	if (!err)
@@ -216,18 +215,17 @@ static enum vs_err VS_MUST_USE stat_removed_dir(struct coherence *co, uint64_t i
 enum vs_err cache_getattr(struct fs *fs, uint64_t id, uint32_t caller, struct vfs_attr *out)
 {
 	struct grant grant = {0};
-	struct object_raw raw;
 	struct object o;
 	enum vs_err err;
 
 	/* The recall of an unused grant would make the kernel ignore the reply to a seek. */
-	if (fs->coherence->grants && !record_get(fs, id, &raw, &o) && !owner_is_possible(fs, &o))
+	if (fs->coherence->grants && !record_get(fs, id, NULL, &o) && !owner_is_possible(fs, &o))
 		grant = grants_give(fs->coherence->grants, fs->replica, fs_now_ms(fs), id,
 				    (struct grant_request){.caller = caller});
-	err = draft_stat_id(fs, id, out);
+	err = vfs_getattr(fs, id, out);
 	if (!err)
 		cache_note_found(fs, out);
-	else if (err == VS_ERR_NOENT && coherence_is_shared(fs))
+	else if (err == VS_ERR_NOENT && fs->is_shared)
 		err = stat_removed_dir(fs->coherence, id, out);
 	out->grant = grant;
 	return err;
@@ -283,19 +281,18 @@ enum vs_err cache_stat_entry(struct fs *fs, const struct lookup *l, uint64_t id,
 {
 	const bool is_withheld = !l->is_listed && delegation_is_withheld(fs, id);
 	struct grant grant = {0};
-	struct object_raw raw;
 	struct object o;
 	enum vs_err err;
 
-	if (is_withheld && !object_get(fs->keys, id, &raw, &o)) {
+	if (is_withheld && !object_get(fs->keys, id, NULL, &o)) {
 		record_attr(&o, id, out);
 		out->is_withheld = out->volatile_ = out->volatile_name = true;
 		notify_attributes(fs, id); /* a kernel that has the object keeps its size */
 		return VS_OK;
 	}
-	if (fs->coherence->grants && !record_get(fs, id, &raw, &o))
+	if (fs->coherence->grants && !record_get(fs, id, NULL, &o))
 		grant = grant_entry(fs, l, id, &o);
-	err = draft_stat_id(fs, id, out);
+	err = vfs_getattr(fs, id, out);
 	out->grant = grant;
 	return err;
 }
@@ -310,9 +307,9 @@ struct cache_timeouts cache_timeouts(struct fs *fs, const struct vfs_attr *a)
 	const uint32_t alone_ms = ledger_is_open() ? CACHE_SUPERVISED_MS : SINGLE_NODE_MS;
 	struct cache_timeouts t = {alone_ms, alone_ms};
 
-	if (coherence_is_shared(fs) && !a) {
+	if (fs->is_shared && !a) {
 		t.name_ms = fs->config.negative_timeout_ms;
-	} else if (coherence_is_shared(fs)) {
+	} else if (fs->is_shared) {
 		uint64_t now = fs_now_ms(fs);
 
 		t.attr_ms = timeout_ms(now, a->grant.attr_ms, fs->config.attr_timeout_ms);

@@ -1,8 +1,7 @@
 /*
  * coherence: all that is different when other nodes change the same file system.
  *
- * The folders above call into this one whether or not there are other nodes.  The folders below
- * learn that from fs->is_shared, and get the grace period (hold.h) from it.
+ * The other folders call into this one whether or not there are other nodes (fs->is_shared).
  *
  * Thread rule: thread-safe, but for the functions of the life cycle.
  */

@@ -72,7 +72,6 @@ static bool prepend_if_child(void *arg, struct bytes key, struct bytes value)
 /* Prepend the name of directory c->child, and go on to its parent. */
 static enum vs_err VS_MUST_USE climb(struct fs *fs, struct climb *c)
 {
-	struct object_raw raw;
 	struct object o;
 	struct key entries;
 	enum vs_err err;
@@ -81,7 +80,7 @@ static enum vs_err VS_MUST_USE climb(struct fs *fs, struct climb *c)
 		c->child = object_recovered_root(c->child).parent;
 		return prepend(c, bytes_text(".recovered"));
 	}
-	err = record_get(fs, c->child, &raw, &o);
+	err = record_get(fs, c->child, NULL, &o);
 	if (err)
 		return err;
 	key_u64(&entries, KEY_ENTRY, o.parent);
@@ -147,9 +146,8 @@ bool reference_resync(struct fs *fs)
 
 	for (uint32_t n = 0; n < RESYNC_BATCH && r->done < r->count; n++, r->done++) {
 		const uint64_t id = r->to_compare[r->done];
-		struct object_raw raw;
 		struct object o;
-		enum vs_err err = replica_has_leader(fs->replica) ? record_get(fs, id, &raw, &o)
+		enum vs_err err = replica_has_leader(fs->replica) ? record_get(fs, id, NULL, &o)
 								  : VS_ERR_NO_QUORUM;
 
 		if (!err && S_ISDIR(o.mode) && !object_is_recovered_root(fs->keys, id))

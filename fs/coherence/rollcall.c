@@ -4,6 +4,7 @@
 #include "engine/base/run_clock.h"
 #include "engine/base/timeouts.h"
 #include "engine/object/object_absence.h"
+#include "fs/api/files.h"
 #include "fs/coherence/coherence_int.h"
 #include "fs/coherence/notify.h"
 
@@ -311,7 +312,7 @@ static enum holder_answer ask_holders(struct fs *fs, uint64_t id)
 	return answer;
 }
 
-bool rollcall_may_hold(struct fs *fs, uint64_t id)
+bool files_may_be_held(struct fs *fs, uint64_t id)
 {
 	struct rollcall *r = fs->coherence->rollcall;
 	enum holder_answer answer;

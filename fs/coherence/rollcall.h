@@ -33,11 +33,6 @@ void rollcall_free(struct rollcall *r); /* may be NULL */
  */
 enum vs_err VS_MUST_USE rollcall_run(struct fs *fs, enum question_kind what, uint64_t volume,
 				     char culprit[REPLICA_MOUNT_NAME_MAX]);
-/*
- * Whether the kernel of any mount, including this one, has directory id.  It may then be a bind
- * mount or a working directory (V35).  True also if that cannot be found out quickly.
- */
-bool rollcall_may_hold(struct fs *fs, uint64_t id);
 
 /* Answer one of these questions; does not block. */
 uint8_t rollcall_answer(struct fs *fs, const struct question *q);

@@ -171,14 +171,13 @@ static uint64_t crowded_volume_of(struct fs *fs, uint64_t id)
 static void begin_file(struct fs *fs, struct compactor *c, uint64_t id)
 {
 	struct window *w = &c->window;
-	struct object_raw raw;
 	struct object o;
 	int64_t now;
 
 	c->file = id;
 	c->off = 0;
 	c->now.keys++;
-	if (delegation_is_foreign(fs, id) || record_get(fs, id, &raw, &o) || !S_ISREG(o.mode))
+	if (delegation_is_foreign(fs, id) || record_get(fs, id, NULL, &o) || !S_ISREG(o.mode))
 		return;
 	w->volume = o.alloc_bytes ? crowded_volume_of(fs, id) : 0;
 	now = fs_now(fs);

@@ -48,8 +48,6 @@ enum vs_err VS_MUST_USE draft_hole(struct fs *fs, struct inode *i, struct draft 
 
 /* The attributes that the draft, if there is one, gives the object (stat.c). */
 enum vs_err VS_MUST_USE draft_stat(struct fs *fs, struct inode *i, struct vfs_attr *out);
-/* The same for a caller without the claim. */
-enum vs_err VS_MUST_USE draft_stat_id(struct fs *fs, uint64_t id, struct vfs_attr *out);
 
 /*
  * Committed bytes from off on are about to change in more than one transaction.  Leave
@@ -93,5 +91,15 @@ enum vs_err VS_MUST_USE commit_draft_and_disown(struct fs *fs, struct inode *i, 
  */
 enum vs_err VS_MUST_USE commit_change(struct fs *fs, struct inode *i, struct vfs_call *c,
 				      bool alone);
+/* Call before reading the draft up to `end`.  Appended bytes get their offset when they are stored.
+ */
+enum vs_err VS_MUST_USE commit_fix_appends(struct fs *fs, struct inode *i, uint64_t end);
+/*
+ * Have change(arg) do something to the draft that is no write: a new size, holes, shared
+ * chunks.  It is stored at once, and called again as often as another node comes between
+ * (also when it says so by VS_ERR_CHANGED).  A new file stays pending.
+ */
+enum vs_err VS_MUST_USE commit_at_once(struct fs *fs, struct inode *i, struct vfs_call *c,
+				       enum vs_err (*change)(void *arg), void *arg);
 
 #endif

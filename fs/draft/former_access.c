@@ -20,29 +20,6 @@ enum vs_err former_access_load(struct keyspace *keys, uint64_t id, struct vfs_at
 	return VS_OK;
 }
 
-static enum vs_err VS_MUST_USE find(struct fs *fs, uint64_t id, const struct object *o)
-{
-	struct vfs_attr unused;
-
-	return o->flags & OBJECT_HAS_XATTR ? former_access_load(fs->keys, id, &unused)
-					   : VS_ERR_NODATA;
-}
-
-static enum vs_err VS_MUST_USE txn_set(struct fs *fs, struct txn *t, uint64_t id,
-				       struct bytes value)
-{
-	return object_txn_xattr(fs->keys, t, id, bytes_text(VFS_XATTR_FORMER), value);
-}
-
-enum vs_err former_access_txn_end(struct fs *fs, struct txn *t, uint64_t id, const struct object *o)
-{
-	const enum vs_err err = find(fs, id, o);
-
-	if (err)
-		return err == VS_ERR_NODATA ? VS_OK : err;
-	return txn_set(fs, t, id, bytes_of(NULL, 0));
-}
-
 static bool may_admit_more(const struct object *was, const struct object *o, bool changes_acl)
 {
 	const uint32_t everyone = S_IRUSR | S_IRGRP | S_IROTH;
@@ -67,13 +44,18 @@ enum vs_err former_access_txn_change(struct fs *fs, struct txn *t, const struct 
 	if (err)
 		return err;
 	if (!rival && (!d || !d->changed))
-		return former_access_txn_end(fs, t, i->id, was);
-	err = may_admit_more(was, o, changes_acl) ? find(fs, i->id, was) : VS_OK;
+		return record_txn_drop_xattr(fs, t, i->id, was, VFS_XATTR_FORMER);
+	if (!may_admit_more(was, o, changes_acl))
+		return VS_OK;
+	err = was->flags & OBJECT_HAS_XATTR
+		      ? former_access_load(fs->keys, i->id, &(struct vfs_attr){0})
+		      : VS_ERR_NODATA;
 	if (err != VS_ERR_NODATA)
 		return err;
 	put_le32(value + 1, was->uid);
 	put_le32(value + 5, was->gid);
 	put_le32(value + 9, was->flags & OBJECT_HAS_ACL ? was->mode & ~077u : was->mode);
 	o->flags |= OBJECT_HAS_XATTR;
-	return txn_set(fs, t, i->id, bytes_of(value, sizeof value));
+	return object_txn_xattr(fs->keys, t, i->id, bytes_text(VFS_XATTR_FORMER),
+				bytes_of(value, sizeof value));
 }

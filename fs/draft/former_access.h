@@ -21,9 +21,6 @@
 enum vs_err VS_MUST_USE former_access_txn_change(struct fs *fs, struct txn *t,
 						 const struct inode *i, const struct object *was,
 						 struct object *o, bool changes_acl);
-/* Add its removal to a transaction that stores the draft. */
-enum vs_err VS_MUST_USE former_access_txn_end(struct fs *fs, struct txn *t, uint64_t id,
-					      const struct object *o);
 /* Attributes for vfs_access; keys may be a snapshot.  VS_ERR_NODATA: the file's own decide alone.
  */
 enum vs_err VS_MUST_USE former_access_load(struct keyspace *keys, uint64_t id,

@@ -109,14 +109,13 @@ void guard_check_locks(struct fs *fs, struct inode *i)
 
 void guard_check_session(struct fs *fs, struct inode *i)
 {
-	struct object_raw raw;
 	struct object o;
 	struct txn unused;
 	enum vs_err err;
 
 	txn_init(&unused);
 	err = guard_txn_locks(fs, &unused, i);
-	if (!err && creates_as_owner(i) && !record_get(fs, i->id, &raw, &o))
+	if (!err && creates_as_owner(i) && !record_get(fs, i->id, NULL, &o))
 		err = guard_check_creator(fs, i, &o);
 	/* Without unsaved changes, the other handles have nothing to report. */
 	if (inode_draft(i) || creates_as_owner(i) || i->name == NAME_TEMPORARY)

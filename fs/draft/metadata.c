@@ -1,6 +1,6 @@
 #include "fs/draft/metadata.h"
 
-#include "fs/draft/draft.h"
+#include "fs/api/files.h"
 
 #include <strings.h>
 
@@ -75,7 +75,7 @@ enum vs_err metadata_check_current(struct keyspace *keys, uint64_t id, struct by
 	return err == VS_ERR_NODATA ? VS_OK : err ? err : VS_ERR_NODATA;
 }
 
-bool metadata_encoding_has_magic(struct bytes encoding)
+bool files_commit_keeps_encoding(struct bytes encoding)
 {
 	return is_word(encoding, "gzip") || is_word(encoding, "zstd");
 }
@@ -87,7 +87,7 @@ static enum vs_err VS_MUST_USE drop_encoding(const struct dropping *d)
 	size_t len;
 	const enum vs_err err = object_xattr_get(d->keys, d->id, name, value, sizeof value, &len);
 
-	if (err || (len <= sizeof value && metadata_encoding_has_magic(bytes_of(value, len))))
+	if (err || (len <= sizeof value && files_commit_keeps_encoding(bytes_of(value, len))))
 		return err == VS_ERR_NODATA ? VS_OK : err;
 	return object_txn_xattr(d->keys, d->txn, d->id, name, bytes_of(NULL, 0));
 }
@@ -123,11 +123,8 @@ enum vs_err metadata_txn_store(struct fs *fs, struct txn *t, const struct inode 
 
 	if (i->only_reserved || !(o->flags & OBJECT_HAS_XATTR))
 		return VS_OK;
-	err = find(fs->keys, i->id, VFS_XATTR_EARLY);
-	if (!err)
-		err = object_txn_xattr(fs->keys, t, i->id, bytes_text(VFS_XATTR_EARLY),
-				       bytes_of(NULL, 0));
-	if (err && err != VS_ERR_NODATA)
+	err = record_txn_drop_xattr(fs, t, i->id, o, VFS_XATTR_EARLY);
+	if (err)
 		return err;
 	/* Another node's endpoint may have described the old content since the draft began. */
 	err = i->old_metadata ? VS_OK : find(fs->keys, i->id, VFS_XATTR_DIGEST);

@@ -25,8 +25,6 @@
 
 /* Whether the attribute is a header, or the stamp that release 0.4.0 stored beside the headers. */
 bool metadata_is_header(struct bytes name);
-/* The first bytes of a content show whether it has such an encoding, so a commit leaves it. */
-bool metadata_encoding_has_magic(struct bytes encoding);
 /* For an attribute that object id has.  VS_ERR_NODATA: it is left from an earlier version. */
 enum vs_err VS_MUST_USE metadata_check_current(struct keyspace *keys, uint64_t id,
 					       struct bytes name);

@@ -64,17 +64,6 @@ bool receipt_is_in_use(uint64_t id)
 	return find(id);
 }
 
-void receipt_txn_put(struct fs *fs, struct txn *t, uint64_t id, uint64_t file, uint64_t change)
-{
-	uint8_t v[KEY_HOLD_LEN];
-	struct key k;
-
-	key_u64_u64(&k, KEY_PENDING_CONTENT, fs->session, id);
-	put_le64(v, file);
-	put_le64(v + 8, change);
-	txn_put(t, &k, bytes_of(v, sizeof v));
-}
-
 enum vs_err receipt_find(struct fs *fs, uint64_t id, uint64_t file, uint64_t change,
 			 bool *has_happened)
 {

@@ -21,7 +21,6 @@ void receipt_give(uint64_t id, bool may_arrive);
 /* Whether the sweep has to leave that content's key. */
 bool receipt_is_in_use(uint64_t id);
 
-void receipt_txn_put(struct fs *fs, struct txn *t, uint64_t id, uint64_t file, uint64_t change);
 /* The outcome of a step that cannot arrive any more.  VS_ERR_LOST: it is unknown. */
 enum vs_err VS_MUST_USE receipt_find(struct fs *fs, uint64_t id, uint64_t file, uint64_t change,
 				     bool *has_happened);

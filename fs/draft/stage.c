@@ -38,22 +38,24 @@ struct stager {
 
 /* --- the threads --- */
 
-static enum vs_err propose(const struct flight *f, struct txn_result *out)
+/* Store the run as a chunk of a content that the session holds, and set r->index. */
+static enum vs_err VS_MUST_USE propose(struct fs *fs, uint64_t file, uint64_t content,
+				       struct run *r)
 {
-	struct fs *fs = f->fs;
-	const struct object_extent e = {.end = fs->chunk_bytes};
-	int64_t allocated = 0;
+	const struct object_extent e = {.start = r->off, .end = r->off + r->len};
+	struct txn_result result;
 	struct txn t;
 	enum vs_err err;
 
 	txn_init(&t);
-	t.data = bytes_of(f->bytes, fs->chunk_bytes);
-	hold_txn_add(fs, &t, KEY_PENDING_CONTENT, f->content, f->file, false);
-	txn_chunk(&t, 0, fs->chunk_bytes, 1);
-	err = object_txn_extent(fs->keys, &t, f->content, e.start, e.end, &e, 0, &allocated);
-	if (!err)
-		err = replica_propose(fs->replica, &t, out);
+	t.data = bytes_of(r->p, r->len);
+	hold_txn_add(fs, &t, KEY_PENDING_CONTENT, content, file, false);
+	txn_chunk(&t, 0, r->len, 1);
+	object_txn_put_extent(&t, content, &e);
+	err = replica_propose(fs->replica, &t, &result);
 	txn_fini(&t);
+	if (!err)
+		r->index = result.index;
 	return err;
 }
 
@@ -126,19 +128,20 @@ static uint32_t fly(void *arg, bool timed_out)
 {
 	struct flight *f = arg;
 	struct stager *s = f->fs->stager;
-	struct txn_result result = {0};
+	struct run run = {.len = f->fs->chunk_bytes};
 	enum vs_err err;
 
 	(void)timed_out;
 	mutex_lock(&s->mutex);
 	if (f->content && !f->waits) {
+		run.p = f->bytes;
 		mutex_unlock(&s->mutex);
 		if (f->rest_ns)
 			usleep((useconds_t)(f->rest_ns / 1000));
 		f->began_ns = replica_mono_ns(f->fs->replica);
-		err = propose(f, &result);
+		err = propose(f->fs, f->file, f->content, &run);
 		mutex_lock(&s->mutex);
-		land(s, f, err, result.index);
+		land(s, f, err, run.index);
 	}
 	mutex_unlock(&s->mutex);
 	return WORKER_IDLE;
@@ -317,12 +320,37 @@ void stage_note_step(struct fs *fs)
 
 enum vs_err stage_txn_remove(struct fs *fs, struct txn *t, uint64_t content)
 {
-	struct key k;
-	enum vs_err err = hold_find(fs, &k, KEY_PENDING_CONTENT, content);
+	const enum vs_err err = hold_txn_require(fs, t, KEY_PENDING_CONTENT, content);
 
 	if (err)
 		return err == VS_ERR_NOENT ? VS_ERR_CHANGED : err;
-	txn_if_present(t, &k);
-	txn_del(t, &k);
+	hold_txn_remove(fs, t, KEY_PENDING_CONTENT, content);
 	return object_txn_drop_content(fs->keys, t, content);
+}
+
+enum vs_err park_and_run(struct step *s, struct run *runs, struct vfs_call *c)
+{
+	uint64_t carried = 0, content = 0;
+	enum vs_err err = VS_OK;
+
+	vs_assert(s->final && s->run == runs && s->d->state == DATA_IN_PLACE);
+	for (struct run *r = runs; r < runs + s->count && !err; r++) {
+		vs_assert(!r->index && !r->staged);
+		/* Any store's segments can take a transaction with one chunk's worth of data. */
+		if (carried + block_up(r->len) <= s->fs->chunk_bytes) {
+			carried += block_up(r->len);
+			continue;
+		}
+		if (!content) {
+			err = volume_new_ids_beside(s->fs->keys, s->i->id, 1, &content);
+			r->staged = content;
+		}
+		if (!err)
+			err = propose(s->fs, s->i->id, content, r);
+	}
+	if (!err)
+		err = step_run(s, c);
+	if (err && content)
+		(void)hold_release(s->fs, KEY_PENDING_CONTENT, content);
+	return err;
 }

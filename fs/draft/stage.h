@@ -9,6 +9,9 @@
  *
  * The bytes stay in the buffer until that step.  If a window did not arrive, or has changed since,
  * the step carries the bytes as usual.  The sweep removes what no buffer refers to (V15).
+ * A single node *parks* runs in the same way, within one commit, so that a step can refer to more
+ * than it could carry.  That commits a large update in place in one transaction, at a cost that
+ * does not depend on the size of the file.
  *
  * Thread rule: the inode is claimed.  Nothing else runs during new, stop and free.
  */
@@ -16,6 +19,7 @@
 #define VS_FS_STAGE_H
 
 #include "fs/draft/data.h"
+#include "fs/draft/step.h"
 
 /* VS_ERR_NOMEM. */
 enum vs_err VS_MUST_USE stage_new(struct fs *fs);
@@ -40,5 +44,10 @@ enum vs_err VS_MUST_USE stage_find(struct fs *fs, uint64_t content, uint64_t *in
 void stage_note_step(struct fs *fs);
 /* Add the removal of a content that stage_find has found.  VS_ERR_CHANGED: it is gone. */
 enum vs_err VS_MUST_USE stage_txn_remove(struct fs *fs, struct txn *t, uint64_t content);
+/*
+ * step_run for a final step, whose runs are `runs`.  It first parks as many as it takes for the
+ * rest to fit.  After an error nothing stays parked, but the runs are of no further use.
+ */
+enum vs_err VS_MUST_USE park_and_run(struct step *s, struct run *runs, struct vfs_call *c);
 
 #endif

@@ -4,7 +4,6 @@
 #include "fs/record/hold.h"
 #include "fs/record/owner.h"
 #include "fs/record/unreported.h"
-#include "fs/state/ledger.h"
 
 /* Laid over the record: what the draft has changed, and the access time not yet written. */
 static void overlay(struct fs *fs, const struct draft *d, const struct object *o,
@@ -46,9 +45,8 @@ static void add_inode_state(struct inode *i, struct vfs_attr *out)
 static enum vs_err VS_MUST_USE read_attr(struct fs *fs, uint64_t id, const struct draft *d,
 					 struct vfs_attr *out)
 {
-	struct object_raw raw;
 	struct object o;
-	enum vs_err err = d ? record_get(fs, id, &raw, &o) : hold_get_version(fs, id, 0, &raw, &o);
+	enum vs_err err = d ? record_get(fs, id, NULL, &o) : hold_get_version(fs, id, 0, NULL, &o);
 
 	if (err)
 		return err;
@@ -75,7 +73,7 @@ enum vs_err draft_stat(struct fs *fs, struct inode *i, struct vfs_attr *out)
 	return VS_OK;
 }
 
-enum vs_err draft_stat_id(struct fs *fs, uint64_t id, struct vfs_attr *out)
+enum vs_err vfs_getattr(struct fs *fs, uint64_t id, struct vfs_attr *out)
 {
 	struct inode *i = inode_find(&fs->table, id);
 	enum vs_err err = i && inode_draft(i) ? VS_ERR_NOENT : read_attr(fs, id, NULL, out);

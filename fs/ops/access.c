@@ -1,6 +1,17 @@
 /* access: the permission checks that the kernel makes for a mount, for users without one. */
 #include "fs/ops/ops.h"
 #include "fs/state/acl.h"
+#include "fs/state/audience.h"
+
+struct vfs_call vfs_call_of(const struct files_user *user)
+{
+	return (struct vfs_call){.uid = user->uid,
+				 .gid = user->gid,
+				 .umask = user->umask,
+				 .in_group = user->in_group,
+				 .has_given_up = user->has_given_up,
+				 .caller = user->caller};
+}
 
 static bool is_member(const void *call, uint32_t gid)
 {
@@ -46,20 +57,29 @@ enum vs_err vfs_access(struct fs *fs, const struct vfs_call *c, const struct vfs
 	return (granted & access) == access ? VS_OK : VS_ERR_ACCES;
 }
 
-enum vs_err vfs_access_name(struct fs *fs, const struct vfs_call *c, const struct vfs_attr *dir,
-			    const struct vfs_attr *entry)
+enum vs_err files_check_access(struct fs *fs, const struct files_user *user,
+			       const struct files_attr *a, uint32_t access)
 {
-	enum vs_err err = vfs_access(fs, c, dir, VFS_MAY_WRITE | VFS_MAY_SEARCH);
+	const struct vfs_attr object = {.id = a->id, .mode = a->mode, .uid = a->uid, .gid = a->gid};
+	const struct vfs_call c = vfs_call_of(user);
+
+	return vfs_access(fs, &c, &object, access);
+}
+
+enum vs_err files_check_rename(struct fs *fs, const struct files_user *user,
+			       const struct files_attr *dir, const struct files_attr *entry)
+{
+	enum vs_err err = files_check_access(fs, user, dir, VFS_MAY_WRITE | VFS_MAY_SEARCH);
 
 	if (!err && (dir->flags & OBJECT_IMMUTABLE))
 		return VS_ERR_PERM;
 	if (err || !entry || !(dir->mode & S_ISVTX))
 		return err;
-	return !c->uid || c->uid == dir->uid || c->uid == entry->uid ? VS_OK : VS_ERR_PERM;
+	return !user->uid || user->uid == dir->uid || user->uid == entry->uid ? VS_OK : VS_ERR_PERM;
 }
 
-enum vs_err vfs_restrict_audience(struct fs *fs, const struct vfs_attr *a, uint32_t access,
-				  struct audience *audience)
+enum vs_err files_restrict_audience(struct fs *fs, const struct files_attr *a, uint32_t access,
+				    struct audience *audience)
 {
 	struct acl acl;
 	const enum vs_err err = access_load_acl(fs, a->id, ACL_ACCESS, &acl);

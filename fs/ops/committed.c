@@ -2,45 +2,39 @@
 #include "fs/ops/ops.h"
 #include "fs/record/delegation.h"
 
-struct files_attr vfs_files_attr(const struct vfs_attr *a)
-{
-	return (struct files_attr){.id = a->id,
-				   .size = a->size,
-				   .nlink = a->nlink,
-				   .mode = a->mode,
-				   .uid = a->uid,
-				   .gid = a->gid,
-				   .flags = a->flags,
-				   .mtime_ns = a->mtime_ns,
-				   .ctime_ns = a->ctime_ns,
-				   .btime_ns = a->btime_ns,
-				   .date = a->date,
-				   .moved_ns = a->moved_ns,
-				   .content = a->content,
-				   .change = a->change};
-}
-
 struct files_attr committed_attr(const struct object *o, uint64_t id)
 {
 	struct vfs_attr a;
 
 	record_attr(o, id, &a);
-	return vfs_files_attr(&a);
+	return (struct files_attr){.id = id,
+				   .size = a.size,
+				   .nlink = a.nlink,
+				   .mode = a.mode,
+				   .uid = a.uid,
+				   .gid = a.gid,
+				   .flags = a.flags,
+				   .mtime_ns = a.mtime_ns,
+				   .ctime_ns = a.ctime_ns,
+				   .btime_ns = a.btime_ns,
+				   .date = a.date,
+				   .moved_ns = a.moved_ns,
+				   .content = a.content,
+				   .change = a.change};
 }
 
-enum vs_err vfs_stat_committed(struct fs *fs, uint64_t id, struct vfs_attr *out)
+enum vs_err files_stat(struct fs *fs, uint64_t id, struct files_attr *out)
 {
-	struct object_raw raw;
 	struct object o;
-	const enum vs_err err = record_get(fs, id, &raw, &o);
+	const enum vs_err err = record_get(fs, id, NULL, &o);
 
 	if (err || o.session || object_is_unfilled(&o))
 		return err ? err : VS_ERR_NOENT;
-	record_attr(&o, id, out);
+	*out = committed_attr(&o, id);
 	return VS_OK;
 }
 
-enum vs_err vfs_find(struct fs *fs, uint64_t dir, struct bytes name, struct vfs_attr *out)
+enum vs_err files_find(struct fs *fs, uint64_t dir, struct bytes name, struct files_attr *out)
 {
 	struct object_entry e;
 	uint64_t missing = 0;
@@ -48,7 +42,7 @@ enum vs_err vfs_find(struct fs *fs, uint64_t dir, struct bytes name, struct vfs_
 
 	/* A record that is gone may have been replaced since the entry was read. */
 	while (!(err = record_lookup(fs, dir, name, &e)) && e.object != missing) {
-		err = vfs_stat_committed(fs, e.object, out);
+		err = files_stat(fs, e.object, out);
 		if (err != VS_ERR_NOENT)
 			return err;
 		missing = e.object;
@@ -78,7 +72,7 @@ static bool take_name(void *arg, struct bytes key, struct bytes value)
 	return false;
 }
 
-enum vs_err vfs_next_name(struct fs *fs, uint64_t dir, struct bytes from, struct vfs_name *out)
+enum vs_err files_next_name(struct fs *fs, uint64_t dir, struct bytes from, struct vfs_name *out)
 {
 	struct next_name next = {.err = VS_ERR_END};
 	struct key prefix, first;

@@ -9,9 +9,8 @@
 #include "engine/object/stored_digest.h"
 #include "fs/coherence/cache.h"
 #include "fs/coherence/notify.h"
-#include "fs/coherence/pending.h"
 #include "fs/draft/draft.h"
-#include "fs/ops/whole.h"
+#include "fs/ops/vfs.h"
 
 /* --- names (dir.c, remove.c) --- */
 
@@ -48,6 +47,12 @@ enum vs_err VS_MUST_USE dir_txn_inherit(struct fs *fs, const struct vfs_call *c,
 /* Ask the condition about the claimed object i with this record; i NULL: about a free name. */
 enum vs_err VS_MUST_USE dir_check_condition(struct fs *fs, struct vfs_condition condition,
 					    const struct inode *i, const struct object *o);
+/*
+ * err refuses a change because of the object that entry e (NULL: none) names.  A barrier may
+ * lie between the two reads, so it stands only if the name is unchanged; otherwise VS_ERR_COND.
+ */
+enum vs_err VS_MUST_USE dir_confirm_refusal(struct fs *fs, uint64_t dir, struct bytes name,
+					    const struct object_entry *e, enum vs_err err);
 /* End an attempt in dir with the condition's path.  If that holds, `outcome` is returned. */
 enum vs_err VS_MUST_USE dir_txn_require_path(struct fs *fs, struct txn *t,
 					     struct vfs_condition condition, uint64_t dir,
@@ -79,6 +84,8 @@ void dir_removed(struct fs *fs, struct inode *i, const struct object *o);
 void dir_name_dropped(struct fs *fs, struct inode *i, const struct object *o, bool keep);
 /* Nothing uses the nameless object any more: release it, and return to NAME_LINKED. */
 void dir_delete(struct fs *fs, struct inode *i);
+/* Take back a pending file of this session, as if it had never been created. */
+enum vs_err VS_MUST_USE dir_remove_pending(struct fs *fs, uint64_t id);
 
 /* --- data (file.c, open.c, write.c) --- */
 
@@ -86,6 +93,12 @@ void dir_delete(struct fs *fs, struct inode *i);
 enum vs_err VS_MUST_USE open_check_former_access(struct fs *fs, const struct vfs_call *c,
 						 struct keyspace *keys, uint64_t id,
 						 const struct object *o);
+/*
+ * The record of the version that h reads at off.  A handle of the kernel reads the present one. One
+ * of the daemon itself reads a version from its start to its end (F95).  VS_ERR_STALE: it is gone.
+ */
+enum vs_err VS_MUST_USE file_get_version(struct fs *fs, struct vfs_handle *h, uint64_t off,
+					 struct object_raw *raw, struct object *o);
 /* How many of len bytes at off lie before size. */
 static inline size_t clip(uint64_t size, uint64_t off, size_t len)
 {
@@ -117,9 +130,6 @@ enum vs_err VS_MUST_USE attr_txn_change_mode(struct update *u, uint64_t id, stru
 enum vs_err VS_MUST_USE xattr_inherit(struct fs *fs, struct txn *t, uint64_t dir,
 				      const struct object *dir_o, uint64_t id, uint32_t umask,
 				      uint32_t granted, struct object *o);
-/* chmod: the access ACL follows o->mode. */
-enum vs_err VS_MUST_USE xattr_chmod(struct fs *fs, struct txn *t, uint64_t id,
-				    const struct object *o);
 /* Give object `to` the access ACL of object `from` with that mode, or with `from` 0 none. */
 enum vs_err VS_MUST_USE xattr_txn_copy_acl(struct fs *fs, struct txn *t, uint64_t from, uint64_t to,
 					   uint32_t mode);
@@ -129,7 +139,6 @@ enum vs_err VS_MUST_USE xattr_list(struct keyspace *ks, uint64_t id, const struc
 /* Whether the object has security.capability. */
 enum vs_err VS_MUST_USE xattr_find_caps(struct fs *fs, uint64_t id, const struct object *o,
 					bool *found);
-enum vs_err VS_MUST_USE xattr_txn_drop_caps(struct fs *fs, struct txn *t, uint64_t id);
 /* If the directory was made for a key (VFS_XATTR_MADE), it no longer goes with its last one. */
 enum vs_err VS_MUST_USE xattr_txn_adopt_dir(struct fs *fs, struct txn *t, uint64_t id,
 					    const struct object *o);
@@ -141,17 +150,9 @@ enum vs_err VS_MUST_USE xattr_txn_drop_description(struct fs *fs, struct txn *t,
 
 struct files_attr committed_attr(const struct object *o, uint64_t id);
 
-/* --- folder.c: the digest that a directory gets in place of the present one --- */
-
-/* A program sets a digest.  It gets the present date, unless nothing else changes. */
-struct bytes folder_digest_copied(struct fs *fs, struct bytes present, struct bytes copied,
-				  uint8_t buf[STORED_DIGEST_MAX]);
-/* A program sets or removes the body.  A NULL result: the digest stays. */
-struct bytes folder_digest_of_body(struct fs *fs, struct bytes present, struct bytes old_body,
-				   struct bytes body, uint8_t buf[STORED_DIGEST_MAX]);
-
 /* --- access.c --- */
 
+struct acl;
 /* name is ACL_ACCESS or ACL_DEFAULT.  VS_ERR_NODATA: there is none. */
 enum vs_err VS_MUST_USE access_load_acl(struct fs *fs, uint64_t id, const char *name,
 					struct acl *out);

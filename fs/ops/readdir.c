@@ -68,11 +68,10 @@ enum vs_err vfs_dir_end(struct fs *fs, uint64_t dir, struct replica_ids *end)
 enum vs_err vfs_readdir(struct fs *fs, uint64_t dir, uint64_t off, const struct replica_ids *end,
 			bool plus, vfs_dirent_fn each, void *arg)
 {
-	struct object_raw raw;
 	struct object o;
 	struct listing l = {fs, dir, end, plus, each, arg};
 	struct key prefix, first;
-	enum vs_err err = record_get(fs, dir, &raw, &o);
+	enum vs_err err = record_get(fs, dir, NULL, &o);
 
 	if (err) /* one that was removed is empty */
 		return err == VS_ERR_NOENT ? VS_OK : err;

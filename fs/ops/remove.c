@@ -1,14 +1,11 @@
 /* remove: unlink and rmdir, and what becomes of an object that loses a name. */
 #include "engine/object/object_versions.h"
-#include "fs/coherence/writers.h"
 #include "fs/ops/ops.h"
 #include "fs/record/aside.h"
 #include "fs/record/atime.h"
 #include "fs/record/hold.h"
 #include "fs/record/space.h"
 #include "fs/state/decision.h"
-
-#include <stdlib.h>
 
 void dir_supersede(struct vfs_condition condition, struct object *o)
 {
@@ -27,7 +24,7 @@ enum vs_err dir_txn_drop_name(struct fs *fs, struct txn *t, uint64_t dir, struct
 {
 	enum vs_err err = o->flags & OBJECT_PROTECTED ? VS_ERR_PERM : VS_OK;
 
-	/* A mapping may have begun since writers_prepare_removal, or its mount may be silent. */
+	/* A mapping may have begun since files_prepare_removal, or its mount may be silent. */
 	if (!err && (o->flags & OBJECT_SUPERSEDED))
 		err = guard_txn_unmapped(fs, t, i);
 	if (!err && o->nlink == 1)
@@ -86,11 +83,10 @@ void dir_removed(struct fs *fs, struct inode *i, const struct object *o)
 /* After a failure here, the sweep or the end of the session deletes it. */
 void dir_delete(struct fs *fs, struct inode *i)
 {
-	struct object_raw raw;
 	struct object o = {0};
 
 	(void)!aside_end(fs, i, false);
-	if (!i->ghost && !record_get(fs, i->id, &raw, &o))
+	if (!i->ghost && !record_get(fs, i->id, NULL, &o))
 		(void)hold_release(fs, KEY_UNLINKED, i->id);
 	name_move(&fs->table, i, NAME_LINKED);
 	discard(fs, i, o.alloc_bytes);
@@ -151,7 +147,7 @@ static enum vs_err VS_MUST_USE txn_rmdir(struct fs *fs, struct txn *t, struct re
 		err = object_txn_if_no_versions(fs->keys, t, r->e.object, &r->o);
 	if (!err && r->o.entries)
 		err = VS_ERR_NOTEMPTY;
-	err = pending_confirm_refusal(fs, r->dir, r->name, &r->e, err);
+	err = dir_confirm_refusal(fs, r->dir, r->name, &r->e, err);
 	key_u64(&k, KEY_ENTRY, r->e.object);
 	txn_if_empty(t, &k);
 	object_txn_unlink(t, r->dir, r->name, &r->e, fs_now(fs));
@@ -214,9 +210,10 @@ static bool txn_one_of_many(struct fs *fs, struct txn *t, const struct vfs_remov
 	return fits;
 }
 
-enum vs_err vfs_remove_many(struct fs *fs, struct vfs_call *c, struct vfs_removal *const *names,
-			    uint32_t count)
+enum vs_err files_remove_many(struct fs *fs, const struct files_user *user,
+			      struct vfs_removal *const *names, uint32_t count)
 {
+	struct vfs_call c = vfs_call_of(user);
 	struct inode *inodes[VFS_REMOVALS_MAX] = {NULL};
 	struct object records[VFS_REMOVALS_MAX] = {{0}};
 	struct update u;
@@ -227,7 +224,7 @@ enum vs_err vfs_remove_many(struct fs *fs, struct vfs_call *c, struct vfs_remova
 		if ((n && names[n]->id == names[n - 1]->id) ||
 		    inode_take(&fs->table, names[n]->id, &inodes[n]))
 			inodes[n] = NULL;
-	update_begin(&u, fs, c, NULL);
+	update_begin(&u, fs, &c, NULL);
 	do {
 		err = VS_OK;
 		for (uint32_t n = 0; n < count; n++)
@@ -257,4 +254,37 @@ enum vs_err vfs_unlink(struct fs *fs, struct vfs_call *c, uint64_t dir, struct b
 enum vs_err vfs_rmdir(struct fs *fs, struct vfs_call *c, uint64_t dir, struct bytes name)
 {
 	return vfs_remove_if(fs, c, dir, name, true, (struct vfs_condition){0}, &(uint64_t){0});
+}
+
+static void txn_touch_dir(struct fs *fs, struct txn *t, uint64_t dir)
+{
+	struct key k;
+
+	key_u64(&k, KEY_OBJECT, dir);
+	txn_max(t, &k, OBJECT_OFF_MTIME, fs_now(fs));
+	txn_max(t, &k, OBJECT_OFF_CTIME, fs_now(fs));
+}
+
+enum vs_err dir_remove_pending(struct fs *fs, uint64_t id)
+{
+	uint8_t v[16 + KEY_NAME_MAX]; /* directory, cookie, name */
+	struct update u;
+	struct key k;
+	size_t len = 0;
+	enum vs_err err;
+
+	key_u64_u64(&k, KEY_PENDING, fs->session, id);
+	update_begin(&u, fs, NULL, NULL);
+	do {
+		err = keyspace_get(fs->keys, &k, v, sizeof v, &len);
+		if (!err)
+			err = len <= 16 || len > sizeof v ? VS_ERR_CORRUPT_VALUE
+							  : object_txn_sweep(fs->keys, &u.txn, &k);
+		if (!err)
+			txn_touch_dir(fs, &u.txn, get_le64(v));
+	} while (update_again(&u, &err));
+	if (!err)
+		notify_entry(fs, get_le64(v), bytes_of(v + 16, len - 16));
+	/* Without the key, it was recovered, or another node has committed it. */
+	return err == VS_ERR_NOENT ? VS_OK : err;
 }

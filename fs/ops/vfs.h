@@ -23,6 +23,7 @@
 #define VS_FS_VFS_H
 
 #include "engine/object/object_lock.h"
+#include "fs/api/files.h"
 #include "fs/coherence/coherence.h"
 
 /* --- names (dir.c, rename.c) */
@@ -82,8 +83,6 @@ enum vs_err VS_MUST_USE vfs_readdir(struct fs *fs, uint64_t dir, uint64_t off,
 				    void *arg);
 
 /* --- attributes (attr.c) */
-
-enum vs_err VS_MUST_USE vfs_getattr(struct fs *fs, uint64_t id, struct vfs_attr *out);
 
 enum vfs_set {
 	VFS_SET_MODE = 1,
@@ -218,5 +217,15 @@ enum vs_err VS_MUST_USE vfs_copy(struct fs *fs, struct vfs_call *c, struct vfs_h
  * first.  waits: for a silent one too.  VS_ERR_BUSY.
  */
 enum vs_err VS_MUST_USE vfs_catch_up(struct fs *fs, struct vfs_handle *h, bool waits);
+
+/* --- for users without a kernel; fs/api/files.h has the contracts */
+
+struct vfs_call vfs_call_of(const struct files_user *user);
+enum vs_err VS_MUST_USE vfs_access(struct fs *fs, const struct vfs_call *c,
+				   const struct vfs_attr *a, uint32_t access);
+enum vs_err VS_MUST_USE vfs_place(struct fs *fs, struct vfs_call *c, struct vfs_placement *p);
+enum vs_err VS_MUST_USE vfs_remove_if(struct fs *fs, struct vfs_call *c, uint64_t dir,
+				      struct bytes name, bool is_dir,
+				      struct vfs_condition condition, uint64_t *removed);
 
 #endif

@@ -1,7 +1,6 @@
 #include "fs/ops/volume_use.h"
 
 #include "engine/object/object_owner.h"
-#include "fs/coherence/rollcall.h"
 #include "fs/record/record.h"
 
 struct search {

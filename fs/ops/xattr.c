@@ -5,16 +5,15 @@
  * question (getxattr of something that is not there) costs one look at the
  * record.
  */
+#include "engine/base/checksum.h"
 #include "engine/object/object_versions.h"
+#include "engine/object/stored_digest.h"
 #include "fs/coherence/cached_uid.h"
 #include "fs/coherence/lock_loss.h"
 #include "fs/draft/former_access.h"
 #include "fs/draft/metadata.h"
 #include "fs/ops/ops.h"
-#include "fs/record/date.h"
 #include "fs/state/acl.h"
-
-#include <stdlib.h>
 
 static bool is(struct bytes name, const char *what)
 {
@@ -54,13 +53,12 @@ static bool may_have(struct bytes name, const struct object *o)
 enum vs_err vfs_getxattr(struct fs *fs, uint64_t id, struct bytes name, void *buf, size_t cap,
 			 size_t *len)
 {
-	struct object_raw raw;
 	struct object o;
 	uint8_t none;
 	enum vs_err err = check_name(name);
 
 	if (!err)
-		err = record_get(fs, id, &raw, &o);
+		err = record_get(fs, id, NULL, &o);
 	if (err || !may_have(name, &o))
 		return err ? err : VS_ERR_NODATA;
 	err = object_xattr_get(fs->keys, id, name, cap ? buf : &none, cap, len);
@@ -126,9 +124,8 @@ enum vs_err xattr_list(struct keyspace *ks, uint64_t id, const struct object *o,
 enum vs_err vfs_listxattr(struct fs *fs, uint64_t id, bool privileged, void *buf, size_t cap,
 			  size_t *len)
 {
-	struct object_raw raw;
 	struct object o;
-	enum vs_err err = record_get(fs, id, &raw, &o);
+	enum vs_err err = record_get(fs, id, NULL, &o);
 
 	*len = 0;
 	if (err || !(o.flags & (OBJECT_HAS_XATTR | OBJECT_HAS_ACL | OBJECT_HAS_DEFACL)))
@@ -159,12 +156,11 @@ static enum vs_err visit_header(void *arg, struct bytes key, struct bytes stored
 	return err == VS_ERR_NODATA ? VS_OK : err;
 }
 
-enum vs_err vfs_each_header(struct fs *fs, uint64_t id, vfs_header_fn *each, void *arg)
+enum vs_err files_each_header(struct fs *fs, uint64_t id, vfs_header_fn *each, void *arg)
 {
-	struct object_raw raw;
 	struct object o;
 	struct key k;
-	const enum vs_err err = record_get(fs, id, &raw, &o);
+	const enum vs_err err = record_get(fs, id, NULL, &o);
 
 	if (err || !(o.flags & OBJECT_HAS_XATTR))
 		return err;
@@ -223,11 +219,6 @@ enum vs_err xattr_inherit(struct fs *fs, struct txn *t, uint64_t dir, const stru
 	return acl_store(fs, t, id, ACL_ACCESS, &a);
 }
 
-enum vs_err xattr_chmod(struct fs *fs, struct txn *t, uint64_t id, const struct object *o)
-{
-	return xattr_txn_copy_acl(fs, t, id, id, o->mode);
-}
-
 enum vs_err xattr_txn_copy_acl(struct fs *fs, struct txn *t, uint64_t from, uint64_t to,
 			       uint32_t mode)
 {
@@ -244,11 +235,6 @@ enum vs_err xattr_txn_copy_acl(struct fs *fs, struct txn *t, uint64_t from, uint
 }
 
 /* --- attributes that another change removes */
-
-enum vs_err xattr_txn_drop_caps(struct fs *fs, struct txn *t, uint64_t id)
-{
-	return object_txn_xattr(fs->keys, t, id, bytes_text(XATTR_CAPS), bytes_of(NULL, 0));
-}
 
 /* VS_ERR_NODATA: there is none. */
 static enum vs_err VS_MUST_USE value_len(struct fs *fs, uint64_t id, const struct object *o,
@@ -383,6 +369,45 @@ static bool has_acl(struct fs *fs, uint64_t id, struct bytes value)
 
 	return value.p && value.len && !read_short(fs, id, ACL_ACCESS, buf, sizeof buf, &stored) &&
 	       !bytes_cmp(stored, value);
+}
+
+static bool equal(struct bytes a, struct bytes b)
+{
+	return a.len == b.len && (!a.len || !memcmp(a.p, b.p, a.len));
+}
+
+/* A program sets a folder's digest, as root's rsync -X does.  It gets the present date, unless
+ * nothing else changes. */
+static struct bytes folder_digest_copied(struct fs *fs, struct bytes present, struct bytes copied,
+					 uint8_t buf[STORED_DIGEST_MAX])
+{
+	struct stored_digest d, old;
+
+	if (!stored_digest_decode(copied, &d))
+		return copied;
+	if (stored_digest_decode(present, &old))
+		d.time_ns = old.time_ns;
+	if (!equal(present, stored_digest_encode(&d, buf)))
+		d.time_ns = (int64_t)keyspace_date_ns(fs->keys);
+	return stored_digest_encode(&d, buf);
+}
+
+/* A program sets or removes the body.  A NULL result: the digest stays. */
+static struct bytes folder_digest_of_body(struct fs *fs, struct bytes present,
+					  struct bytes old_body, struct bytes body,
+					  uint8_t buf[STORED_DIGEST_MAX])
+{
+	struct stored_digest d;
+
+	if (!stored_digest_decode(present, &d) || equal(old_body, body))
+		return bytes_of(NULL, 0);
+	/* As for a file that a mount has written, the ETag ends in "-1" and is no MD5. */
+	d = (struct stored_digest){.size = body.len,
+				   .time_ns = (int64_t)keyspace_date_ns(fs->keys),
+				   .parts = 1,
+				   .sum = bytes_text("")};
+	put_le64(d.md5, checksum_xxh3(body.len ? body.p : "", body.len));
+	return stored_digest_encode(&d, buf);
 }
 
 /* A program changes an attribute of a directory.  What validates its body changes with that. */
@@ -522,9 +547,11 @@ enum vs_err vfs_removexattr(struct fs *fs, struct vfs_call *c, uint64_t id, stru
 	return change(fs, c, id, name, bytes_of(NULL, 0), 0, (struct vfs_condition){0});
 }
 
-enum vs_err vfs_change_xattr_at(struct fs *fs, struct vfs_call *c, uint64_t id, struct bytes top,
-				struct bytes below, struct vfs_xattr x)
+enum vs_err files_change_xattr_at(struct fs *fs, const struct files_user *user, uint64_t id,
+				  struct bytes top, struct bytes below, struct vfs_xattr x)
 {
-	return change(fs, c, id, x.name, x.value, 0,
+	struct vfs_call c = vfs_call_of(user);
+
+	return change(fs, &c, id, x.name, x.value, 0,
 		      (struct vfs_condition){.top = top, .below = below});
 }

@@ -130,7 +130,6 @@ static enum vs_err VS_MUST_USE search_owners(struct fs *fs, const struct object 
 static enum vs_err VS_MUST_USE search(struct fs *fs, struct search *s)
 {
 	const uint64_t id = s->found.object;
-	struct object_raw raw;
 	struct object o;
 	uint64_t holder = 0;
 	enum vs_err err = VS_OK;
@@ -141,7 +140,7 @@ static enum vs_err VS_MUST_USE search(struct fs *fs, struct search *s)
 		err = delegation_find(replica_keyspace(fs->replica), id, &holder);
 	note(s, holder, RIGHT_NAMES);
 	if (!err && (s->rights & RIGHTS_OF_OWNERS) && !(err = delegation_recall(fs, id)) &&
-	    !(err = object_get(fs->keys, id, &raw, &o)))
+	    !(err = object_get(fs->keys, id, NULL, &o)))
 		err = search_owners(fs, &o, s);
 	if (!err && (s->rights & (RIGHTS_OF_USERS | RIGHT_LOCKS)))
 		err = search_locks(fs, id, s, note_lock);

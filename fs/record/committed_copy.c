@@ -27,12 +27,9 @@ static uint64_t version_of(const struct object *o)
 
 static void txn_share(struct txn *t, uint64_t content, const struct object_extent *e)
 {
-	uint8_t value[OBJECT_EXTENT_BYTES];
 	struct key k;
 
-	object_extent_encode(e, value);
-	key_u64_u64(&k, KEY_EXTENT, content, e->end);
-	txn_put(t, &k, bytes_of(value, sizeof value));
+	object_txn_put_extent(t, content, e);
 	key_chunk(&k, e->index, e->data_off);
 	txn_ref(t, &k, 1);
 }
@@ -42,7 +39,6 @@ static enum vs_err VS_MUST_USE txn_extents(struct fs *fs, struct txn *t, struct 
 {
 	const uint32_t fitting = keyspace_changes_max(fs->keys) / 4;
 	struct object_extent e[BATCH_EXTENTS];
-	struct object_raw raw;
 	struct object now;
 	uint32_t count = 0;
 	enum vs_err err = object_extents(fs->keys, c->from, c->done, UINT64_MAX, e,
@@ -50,7 +46,7 @@ static enum vs_err VS_MUST_USE txn_extents(struct fs *fs, struct txn *t, struct 
 					 &c->has_more);
 
 	if (!err)
-		err = record_get(fs, c->file, &raw, &now);
+		err = record_get(fs, c->file, NULL, &now);
 	if (err || version_of(&now) != c->version)
 		return err && err != VS_ERR_NOENT ? err : VS_ERR_CHANGED;
 	for (uint32_t n = 0; n < count; n++) {

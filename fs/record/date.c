@@ -1,6 +1,6 @@
 #include "fs/record/date.h"
 
-#include "engine/object/object_session.h"
+#include "fs/api/files.h"
 
 #define AHEAD_NS INT64_C(1000000000) /* clocks that are right differ by less */
 #define NEW_NS INT64_C(1000000000)
@@ -98,8 +98,8 @@ enum vs_err date_txn_name(struct fs *fs, struct txn *t, uint64_t dir, struct byt
 	return o->nlink <= 1 ? txn_only_name(fs, t, id) : txn_link(fs, t, id, hash_name(dir, name));
 }
 
-enum vs_err date_of_link(struct fs *fs, uint64_t dir, struct bytes name, uint64_t id,
-			 int64_t *time_ns)
+enum vs_err files_date_of_name(struct fs *fs, uint64_t dir, struct bytes name, uint64_t id,
+			       int64_t *time_ns)
 {
 	const uint32_t hash = hash_name(dir, name);
 	uint8_t b[LINKS_LEN];

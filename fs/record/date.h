@@ -22,8 +22,5 @@ void date_content(struct fs *fs, struct object *o);
 /* The same if it gives this name to object id.  o->nlink counts the name. */
 enum vs_err VS_MUST_USE date_txn_name(struct fs *fs, struct txn *t, uint64_t dir, struct bytes name,
 				      uint64_t id, struct object *o);
-/* Raise *time_ns to when the file got this name. */
-enum vs_err VS_MUST_USE date_of_link(struct fs *fs, uint64_t dir, struct bytes name, uint64_t id,
-				     int64_t *time_ns);
 
 #endif

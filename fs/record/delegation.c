@@ -268,7 +268,7 @@ static enum vs_err VS_MUST_USE tend(struct fs *fs, uint32_t period_ms)
 		else if (r.count < RETURNS_MAX)
 			break;
 	}
-	if (!err && queue_since(all->queue, &since_ms) &&
+	if (!err && (since_ms = queue_since(all->queue)) &&
 	    (r.is_urgent ||
 	     (fs_now_ms(fs) >= since_ms + period_ms && queue_has_changes(all->queue))))
 		err = queue_await(all->queue, queue_end(all->queue));
@@ -278,7 +278,7 @@ static enum vs_err VS_MUST_USE tend(struct fs *fs, uint32_t period_ms)
 static bool is_idle(struct delegations *all) REQUIRES(all->mutex)
 {
 	return !all->table.count && !all->has_strays && !all->stray &&
-	       all->losses == queue_losses(all->queue) && !queue_since(all->queue, &(uint64_t){0});
+	       all->losses == queue_losses(all->queue) && !queue_since(all->queue);
 }
 
 static uint32_t step(void *arg, bool timed_out)

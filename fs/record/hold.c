@@ -22,15 +22,15 @@ enum vs_err hold_txn_require(struct fs *fs, struct txn *t, enum key_kind kind, u
 	return err;
 }
 
-static void txn_put_hold(struct fs *fs, struct txn *t, enum key_kind kind, uint64_t id,
-			 uint64_t file, uint64_t grace_end)
+void hold_txn_put(struct fs *fs, struct txn *t, enum key_kind kind, uint64_t id, uint64_t file,
+		  uint64_t number)
 {
 	uint8_t v[KEY_HOLD_LEN];
 	struct key k;
 
 	key_u64_u64(&k, kind, fs->session, id);
 	put_le64(v, file);
-	put_le64(v + 8, grace_end);
+	put_le64(v + 8, number);
 	txn_put(t, &k, bytes_of(v, sizeof v));
 }
 
@@ -44,12 +44,12 @@ static uint64_t end_of_grace(struct fs *fs)
 void hold_txn_add(struct fs *fs, struct txn *t, enum key_kind kind, uint64_t id, uint64_t file,
 		  bool grace)
 {
-	txn_put_hold(fs, t, kind, id, file, grace ? end_of_grace(fs) : 0);
+	hold_txn_put(fs, t, kind, id, file, grace ? end_of_grace(fs) : 0);
 }
 
 void hold_txn_add_removed(struct fs *fs, struct txn *t, uint64_t id, bool is_open)
 {
-	txn_put_hold(fs, t, KEY_UNLINKED, id, id,
+	hold_txn_put(fs, t, KEY_UNLINKED, id, id,
 		     end_of_grace(fs) | (is_open ? OBJECT_HOLD_WAS_OPEN : 0));
 }
 

@@ -25,6 +25,9 @@ enum vs_err VS_MUST_USE hold_find(struct fs *fs, struct key *k, enum key_kind ki
 /* Add the condition that it is.  VS_ERR_NOENT: it is not. */
 enum vs_err VS_MUST_USE hold_txn_require(struct fs *fs, struct txn *t, enum key_kind kind,
 					 uint64_t id);
+/* Add a hold with this value. */
+void hold_txn_put(struct fs *fs, struct txn *t, enum key_kind kind, uint64_t id, uint64_t file,
+		  uint64_t number);
 /* Add a hold of id, which lasts while the inode of `file` needs it, and with `grace` that period.
  */
 void hold_txn_add(struct fs *fs, struct txn *t, enum key_kind kind, uint64_t id, uint64_t file,

@@ -2,7 +2,8 @@
  * name: the state of a file's name.
  *
  * The state says what this session still has to do about the name.  What other nodes do to it
- * shows only in the record.
+ * shows only in the record.  Every mount finds a pending file once its open has returned (P4).  It
+ * goes with its session, unless another one has begun to depend on it (record_settle).
  *
  * Thread rule: the inode is claimed.
  */

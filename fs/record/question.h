@@ -15,10 +15,10 @@ enum question_kind {
 	QUESTION_FCNTL = 1, /* this and the next: is the lock about to go? (lock.h) */
 	QUESTION_FLOCK = 2,
 	QUESTION_SAVE = 3,      /* let readers see the draft, and stay the owner (capability.h) */
-	QUESTION_COMMIT = 4,    /* begin ownership_yield */
+	QUESTION_COMMIT = 4,    /* begin owner_yield */
 	QUESTION_BUSY = 5,      /* is one of the kind in `owner` under way, or any for 0? */
 	QUESTION_YIELD = 7,     /* begin mapping_yield */
-	QUESTION_FLUSH = 14,    /* begin writers_flush */
+	QUESTION_FLUSH = 14,    /* begin writeback_flush */
 	QUESTION_UNCACHE = 15,  /* begin lock_cache_give_way */
 	QUESTION_DISOWN = 16,   /* cease to be an owner, if there is nothing to commit */
 	QUESTION_RECALL = 31,   /* end the delegation of an object (record/delegation.h) */

@@ -59,8 +59,8 @@ struct queue_ticket queue_end(struct queue *q);
  * stays queued.
  */
 enum vs_err VS_MUST_USE queue_await(struct queue *q, struct queue_ticket ticket);
-/* When the oldest transaction was added (fs_now_ms).  False: the queue is empty. */
-bool queue_since(struct queue *q, uint64_t *since_ms);
+/* When the oldest transaction was added (fs_now_ms).  0: the queue is empty. */
+uint64_t queue_since(struct queue *q);
 /* Whether it has more than the ends of delegations. */
 bool queue_has_changes(struct queue *q);
 

@@ -132,10 +132,9 @@ void plan_make(struct fs *fs, const struct txn *t, const struct vfs_call *c, str
 /* All mounts pass through the root, and members move files to .recovered at any time. */
 static bool may_take(struct fs *fs, uint64_t id, struct object *o)
 {
-	struct object_raw raw;
 
 	return id > OBJECT_HIDDEN_ROOT && !object_is_recovered_root(fs->keys, id) &&
-	       !object_get(fs->keys, id, &raw, o) && !(o->flags & OBJECT_IN_RECOVERED);
+	       !object_get(fs->keys, id, NULL, o) && !(o->flags & OBJECT_IN_RECOVERED);
 }
 
 struct search {

@@ -196,16 +196,15 @@ static bool is_only_copy(struct fs *fs, const struct pass *p)
 {
 	const struct victim *v = &p->last;
 	struct object_entry live;
-	struct object_raw raw;
 	struct object o;
 
 	if (!S_ISREG(v->o.mode) || (v->o.mode & (S_IRWXG | S_IRWXO)) || v->o.nlink > 1 ||
 	    v->o.btime_ns < p->top.o.btime_ns)
 		return false;
 	/* A directory of an entry names its original in rdev. */
-	return object_get(fs->keys, v->dir, &raw, &o) ||
+	return object_get(fs->keys, v->dir, NULL, &o) ||
 	       object_lookup(fs->keys, o.rdev, name_of(v), &live) ||
-	       object_get(fs->keys, live.object, &raw, &o) || !S_ISREG(o.mode) || o.session;
+	       object_get(fs->keys, live.object, NULL, &o) || !S_ISREG(o.mode) || o.session;
 }
 
 static bool must_stay(struct fs *fs, const struct pass *p)

@@ -23,13 +23,14 @@
 
 /* Bytes that can be written beside what is dirty or reserved; negative when that does not fit. */
 struct left {
+	struct replica_space space;
 	int64_t likely, certain;
 	int64_t cheap; /* what is certain with little cleaning */
 };
 
-static enum vs_err VS_MUST_USE space_left(struct fs *fs, const struct replica_space *space,
-					  struct left *left)
+static enum vs_err VS_MUST_USE count_left(struct fs *fs, struct left *left)
 {
+	const struct replica_space *space = &left->space;
 	uint64_t kept = 0;
 	enum vs_err err = object_reserve_sum(fs->keys, &kept);
 	const int64_t taken = (int64_t)(fs->dirty_bytes + MARGIN_BYTES + kept + kept / 16);
@@ -47,33 +48,36 @@ static enum vs_err VS_MUST_USE space_left(struct fs *fs, const struct replica_sp
 	return err;
 }
 
+static enum vs_err VS_MUST_USE measure(struct fs *fs, struct left *left)
+{
+	const enum vs_err err = replica_space(fs->replica, &left->space);
+
+	return err ? err : count_left(fs, left);
+}
+
 bool space_is_full(struct fs *fs)
 {
-	struct replica_space space;
 	struct left left;
 
-	return !replica_space(fs->replica, &space) && !space_left(fs, &space, &left) &&
-	       left.likely < fs->chunk_bytes;
+	return !measure(fs, &left) && left.likely < fs->chunk_bytes;
 }
 
 bool space_is_certain(struct fs *fs, uint64_t len)
 {
-	struct replica_space space;
 	struct left left;
 
-	return !replica_space(fs->replica, &space) && !space_left(fs, &space, &left) &&
-	       left.certain >= (int64_t)len;
+	return !measure(fs, &left) && left.certain >= (int64_t)len;
 }
 
 /*
  * Recovered files go somewhat early: the store allocates whole segments, and other nodes report
  * freed space with a delay.
  */
-static bool is_short(const struct replica_space *space, int64_t left, uint64_t len)
+static bool is_short(const struct left *left, uint64_t len)
 {
-	const uint64_t ahead = space->total_bytes / 6;
+	const uint64_t ahead = left->space.total_bytes / 6;
 
-	return left < (int64_t)(len + (ahead < EVICT_AHEAD_MAX ? ahead : EVICT_AHEAD_MAX));
+	return left->likely < (int64_t)(len + (ahead < EVICT_AHEAD_MAX ? ahead : EVICT_AHEAD_MAX));
 }
 
 /*
@@ -83,13 +87,11 @@ static bool is_short(const struct replica_space *space, int64_t left, uint64_t l
  */
 bool space_evicts(struct fs *fs, uint64_t len)
 {
-	struct replica_space space;
 	struct left left;
 
 	return fs->config.recovered_s && !replica_has_tier(fs->replica) &&
-	       !replica_majority_space(fs->replica, &space) && space.avail_bytes &&
-	       len < space.total_bytes && !space_left(fs, &space, &left) &&
-	       is_short(&space, left.likely, len);
+	       !replica_majority_space(fs->replica, &left.space) && left.space.avail_bytes &&
+	       len < left.space.total_bytes && !count_left(fs, &left) && is_short(&left, len);
 }
 
 void space_collect(struct fs *fs)
@@ -119,25 +121,16 @@ static bool may_come_to_fit(struct fs *fs, uint64_t len)
 	       (!replica_majority_space(fs->replica, &space) && len < space.total_bytes);
 }
 
-static enum vs_err VS_MUST_USE measure(struct fs *fs, struct replica_space *space,
-				       struct left *left)
-{
-	const enum vs_err err = replica_space(fs->replica, space);
-
-	return err ? err : space_left(fs, space, left);
-}
-
 /*
- * space_left, after waiting for a shortage to end.  There is no wait either if it has just ended,
+ * count_left, after waiting for a shortage to end.  There is no wait either if it has just ended,
  * so a measurement comes last.
  */
-static enum vs_err VS_MUST_USE await_room(struct fs *fs, uint64_t len, struct replica_space *space,
-					  struct left *left)
+static enum vs_err VS_MUST_USE await_room(struct fs *fs, uint64_t len, struct left *left)
 {
 	for (bool may_wait = len != 0;;) {
-		const enum vs_err err = measure(fs, space, left);
+		const enum vs_err err = measure(fs, left);
 
-		if (err || !may_wait || !is_short(space, left->likely, len))
+		if (err || !may_wait || !is_short(left, len))
 			return err;
 		/* The tier may never free more, and all writers share one timeout. */
 		if (len > BUDGET_MAX && left->likely >= (int64_t)len)
@@ -164,10 +157,9 @@ static uint64_t usable_for(const struct fs *fs, const struct left *left, uint64_
 }
 
 /* Free space falls by whole segments, so the headroom has to be larger than one. */
-static bool is_in_headroom(const struct fs *fs, const struct replica_space *space,
-			   const struct left *left, uint64_t len)
+static bool is_in_headroom(const struct fs *fs, const struct left *left, uint64_t len)
 {
-	const uint64_t share = space->total_bytes / HEADROOM_SHARE;
+	const uint64_t share = left->space.total_bytes / HEADROOM_SHARE;
 
 	return left->certain < (int64_t)len ||
 	       !usable_for(fs, left, len + (share < HEADROOM_MAX ? share : HEADROOM_MAX));
@@ -179,7 +171,6 @@ struct need {
 	bool was_refused;       /* by the store, so the likely space is not to be trusted */
 	int64_t refused_likely; /* what it was then, but not below 0 */
 	bool has_gained;        /* something was rewritten, given up or waited for */
-	struct replica_space *space;
 	struct left *left;
 };
 
@@ -201,13 +192,13 @@ static enum vs_err VS_MUST_USE compact(struct fs *fs, struct need *n)
 	uint64_t first_pass = 0;
 	enum vs_err err = VS_OK;
 
-	if (replica_has_tier(fs->replica) || n->len >= n->space->total_bytes ||
-	    (!n->was_refused && !is_in_headroom(fs, n->space, n->left, n->len)))
+	if (replica_has_tier(fs->replica) || n->len >= n->left->space.total_bytes ||
+	    (!n->was_refused && !is_in_headroom(fs, n->left, n->len)))
 		return VS_OK;
 	while (!err && compact_for_writer(fs, is_met(n) ? usable_for(fs, n->left, n->len) : 0,
 					  &first_pass)) {
 		n->has_gained = true;
-		err = measure(fs, n->space, n->left);
+		err = measure(fs, n->left);
 		if (is_met(n) && usable_for(fs, n->left, n->len))
 			break;
 	}
@@ -219,13 +210,12 @@ static uint64_t returning_bytes(struct fs *fs)
 {
 	const uint64_t bytes = replica_returning_bytes(fs->replica);
 	uint64_t open_bytes = 0;
-	struct object_raw raw;
 	struct object o;
 
 	if (!bytes || bytes == REPLICA_WITHHELD)
 		return bytes;
 	for (struct inode *i = NULL; (i = inode_next(&fs->table, i));)
-		if (i->opens && !record_get(fs, i->id, &raw, &o) && !o.nlink)
+		if (i->opens && !record_get(fs, i->id, NULL, &o) && !o.nlink)
 			open_bytes += object_claimed_bytes(fs->keys, i->id, &o);
 	return bytes > open_bytes ? bytes - open_bytes : 0;
 }
@@ -240,7 +230,7 @@ static bool await_release(struct fs *fs, struct need *n)
 		if (ms >= WITHHELD_MS)
 			fs->records->is_withheld_long = true;
 		if (fs->records->is_withheld_long || !replica_has_leader(fs->replica) ||
-		    measure(fs, n->space, n->left) || is_met(n))
+		    measure(fs, n->left) || is_met(n))
 			return false;
 		n->has_gained = true;
 		fs_sleep(POLL_MS);
@@ -266,7 +256,7 @@ static enum vs_err VS_MUST_USE await_return(struct fs *fs, struct need *n)
 	for (uint32_t ms = 0; space_may_return(fs, began_ns, ms); ms += POLL_MS) {
 		const uint64_t bytes = returning_bytes(fs);
 		/* After the estimate, so that what returns between the two is not missed. */
-		enum vs_err err = measure(fs, n->space, n->left);
+		enum vs_err err = measure(fs, n->left);
 		int64_t missing;
 
 		if (!err && bytes == REPLICA_WITHHELD) {
@@ -305,8 +295,8 @@ static enum vs_err VS_MUST_USE reclaim(struct fs *fs, struct need *n)
 		enum vs_err err;
 
 		space_collect(fs);
-		err = measure(fs, n->space, n->left);
-		if (err || is_met(n) || n->len >= n->space->total_bytes)
+		err = measure(fs, n->left);
+		if (err || is_met(n) || n->len >= n->left->space.total_bytes)
 			return err;
 		if (!recovered_drop_previous(fs, 0))
 			return fs->config.stepped ? VS_OK : await_return(fs, n);
@@ -326,9 +316,8 @@ static bool await_shortage(struct fs *fs)
 
 bool space_retry(struct fs *fs, uint64_t id, enum vs_err err, uint64_t len, uint32_t *attempts)
 {
-	struct replica_space space;
 	struct left left;
-	struct need need = {.len = len, .was_refused = true, .space = &space, .left = &left};
+	struct need need = {.len = len, .was_refused = true, .left = &left};
 
 	if (err == VS_ERR_DQUOT)
 		return ++*attempts <= RETRIES && quota_reclaim(fs, id, len);
@@ -337,25 +326,24 @@ bool space_retry(struct fs *fs, uint64_t id, enum vs_err err, uint64_t len, uint
 	/* A store of its own refuses what was admitted if a shortage has begun since. */
 	if (!fs->is_shared)
 		return await_shortage(fs);
-	if (measure(fs, &space, &left))
+	if (measure(fs, &left))
 		return false;
 	need.refused_likely = left.likely > 0 ? left.likely : 0;
 	return !compact(fs, &need) && !reclaim(fs, &need) && need.has_gained;
 }
 
-/* space_left, after doing all that can make room for len bytes. */
-static enum vs_err VS_MUST_USE make_room(struct fs *fs, uint64_t len, struct replica_space *space,
-					 struct left *left)
+/* count_left, after doing all that can make room for len bytes. */
+static enum vs_err VS_MUST_USE make_room(struct fs *fs, uint64_t len, struct left *left)
 {
 	for (;;) {
-		struct need need = {.len = len, .space = space, .left = left};
-		enum vs_err err = await_room(fs, len, space, left);
+		struct need need = {.len = len, .left = left};
+		enum vs_err err = await_room(fs, len, left);
 
 		if (!err && len)
 			err = compact(fs, &need);
 		if (!err && len && !is_met(&need))
 			err = reclaim(fs, &need);
-		if (err || !is_short(space, left->likely, len)) {
+		if (err || !is_short(left, len)) {
 			fs->records->short_bytes = INT64_MIN;
 			return err;
 		}
@@ -371,7 +359,6 @@ static enum vs_err VS_MUST_USE make_room(struct fs *fs, uint64_t len, struct rep
 enum vs_err space_admit(struct fs *fs, uint64_t len, enum space_fit *out)
 {
 	struct records *r = fs->records;
-	struct replica_space space;
 	struct left left;
 	/* However few bytes a write has, it may take a block. */
 	const int64_t cost = len && len < OBJECT_BLOCK ? OBJECT_BLOCK : (int64_t)len;
@@ -383,7 +370,7 @@ enum vs_err space_admit(struct fs *fs, uint64_t len, enum space_fit *out)
 	if (atomic_fetch_sub_explicit(&r->space_budget, cost, memory_order_relaxed) >= cost &&
 	    fs_now_ms(fs) < r->space_budget_end_ms)
 		return VS_OK;
-	err = make_room(fs, len, &space, &left);
+	err = make_room(fs, len, &left);
 	if (err)
 		return err;
 	r->space_is_ample = left.likely > (int64_t)(2 * fs->config.dirty_bytes + BUDGET_MAX);
@@ -394,7 +381,7 @@ enum vs_err space_admit(struct fs *fs, uint64_t len, enum space_fit *out)
 		*out = SPACE_DOUBTFUL;
 	}
 	budget = *out == SPACE_CERTAIN ? (left.certain - (int64_t)len) / 2 : 0;
-	if (budget > HEADROOM_BUDGET && is_in_headroom(fs, &space, &left, len))
+	if (budget > HEADROOM_BUDGET && is_in_headroom(fs, &left, len))
 		budget = HEADROOM_BUDGET;
 	r->space_budget = budget < BUDGET_MAX ? budget : BUDGET_MAX;
 	r->space_budget_end_ms = fs_now_ms(fs) + BUDGET_MS;
@@ -411,11 +398,9 @@ enum vs_err space_check(struct fs *fs, uint64_t len)
 
 enum vs_err space_check_whole(struct fs *fs, uint64_t len)
 {
-	struct replica_space space;
 	struct left left;
 
-	if (must_evict(fs, len) && !replica_space(fs->replica, &space) &&
-	    !space_left(fs, &space, &left) &&
+	if (must_evict(fs, len) && !measure(fs, &left) &&
 	    !recovered_can_free(fs, 0, (int64_t)len - left.likely)) {
 		replica_kick(fs->replica);
 		return VS_ERR_NOSPC;
@@ -425,9 +410,8 @@ enum vs_err space_check_whole(struct fs *fs, uint64_t len)
 
 enum vs_err space_for_compaction(struct fs *fs, uint64_t *free_bytes)
 {
-	struct replica_space space;
 	struct left left;
-	const enum vs_err err = measure(fs, &space, &left);
+	const enum vs_err err = measure(fs, &left);
 
 	if (err)
 		return err;
@@ -436,7 +420,7 @@ enum vs_err space_for_compaction(struct fs *fs, uint64_t *free_bytes)
 		return VS_OK;
 	}
 	*free_bytes = UINT64_MAX;
-	return is_short(&space, left.likely, fs->chunk_bytes) ? VS_ERR_NOSPC : VS_OK;
+	return is_short(&left, fs->chunk_bytes) ? VS_ERR_NOSPC : VS_OK;
 }
 
 bool space_is_ample(const struct fs *fs)

@@ -14,7 +14,7 @@
 #include "engine/base/assert.h"
 #include "fs/coherence/coherence_int.h"
 #include "fs/coherence/lock.h"
-#include "fs/ops/whole.h"
+#include "fs/ops/vfs.h"
 #include "tests/lib/alloc_sure.h"
 #include "tests/lib/coop.h"
 
@@ -44,7 +44,7 @@ static enum vs_err VS_MUST_USE put_empty(struct call *u, const char *name, uint6
 				  .mode = S_IFREG | 0644};
 	enum vs_err err = vfs_place(u->fs, &u->c, &p);
 
-	vfs_let_go(u->fs, p.replaced);
+	files_let_go(u->fs, p.replaced);
 	*id = p.attr.id;
 	return err;
 }

@@ -9,7 +9,7 @@
  */
 #include "tests/sim/group_sim_int.h"
 
-#include "fs/ops/whole.h"
+#include "fs/ops/vfs.h"
 #include "tests/lib/alloc_sure.h"
 #include "tools/s3/server/change.h"
 

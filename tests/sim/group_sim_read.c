@@ -3,7 +3,7 @@
 
 #include "fs/background/background.h"
 #include "fs/coherence/cache.h"
-#include "fs/ops/whole.h"
+#include "fs/ops/vfs.h"
 #include "tests/lib/alloc_sure.h"
 #include "tests/lib/coop.h"
 #include "tools/s3/server/source.h"
@@ -404,7 +404,7 @@ static enum vs_err VS_MUST_USE list_objects(const struct listing *l, uint64_t di
 	char from[2] = "";
 	enum vs_err err;
 
-	while (!(err = vfs_next_name(l->fs, dir, group_text(from), &name))) {
+	while (!(err = files_next_name(l->fs, dir, group_text(from), &name))) {
 		id[(uint32_t)(name.text[0] - 'a') % GM_NAMES] = name.id;
 		from[0] = (char)(name.text[0] + 1);
 	}

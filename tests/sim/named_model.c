@@ -2,7 +2,7 @@
 #include "consensus/replica/replica_host.h"
 
 #include "engine/snapshot/snapshots.h"
-#include "fs/ops/whole.h"
+#include "fs/ops/vfs.h"
 #include "fs/record/aside.h"
 #include "fs/snapshot/restore.h"
 #include "fs/snapshot/snapdir.h"
@@ -46,7 +46,7 @@ static enum vs_err op_replace(struct op *o)
 	p.file = h;
 	if (!err)
 		err = vfs_place(o->fs, &o->call, &p);
-	vfs_let_go(o->fs, p.replaced);
+	files_let_go(o->fs, p.replaced);
 	vfs_release(o->fs, h);
 	return err;
 }

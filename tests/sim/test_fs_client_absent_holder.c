@@ -308,7 +308,7 @@ static void a_returned_holder_stores_its_queue_before_it_reads(void **state)
 	come_back();
 	assert_true(exists(holder, "moved"));
 	assert_true(exists(B, "moved"));
-	OK(delegations_start(g->fs[holder], NULL, NULL));
+	OK(delegations_start(g->fs[holder]));
 }
 
 /* --- who is concerned --- */

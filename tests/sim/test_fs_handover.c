@@ -1,7 +1,6 @@
 /* test_fs_handover: a mount that is asked to commit does so before it says that it has. */
 #include "fs/coherence/coherence_int.h"
-#include "fs/coherence/writers.h"
-#include "fs/ops/whole.h"
+#include "fs/ops/vfs.h"
 #include "tests/sim/client_group.h"
 
 #include <pthread.h>
@@ -61,7 +60,7 @@ static void collect(bool at_writer)
 	struct group g;
 	const uint64_t file = write_and_lose_leader(&g, VFS_OPEN_WRITE, &thread);
 
-	OK(writers_collect(g.fs[at_writer ? g.member : g.other], file));
+	OK(files_collect_writes(g.fs[at_writer ? g.member : g.other], file));
 	end_with_the_write_visible(&g, file, thread);
 }
 
@@ -89,8 +88,8 @@ static void a_writer_that_stays_without_a_leader_fails_the_get(void **state)
 	OK(vfs_write(g.fs[g.member], &g.c, open_file(&g, g.member, file, VFS_OPEN_WRITE), 0, "new",
 		     3, false));
 	cut_from_leader(&g, true);
-	assert_true(writers_prepare_removal(g.fs[g.other], file));
-	err = writers_collect(g.fs[g.other], file);
+	assert_true(files_prepare_removal(g.fs[g.other], file));
+	err = files_collect_writes(g.fs[g.other], file);
 	cut_from_leader(&g, false);
 	mesh_free(g.m);
 	assert_int_equal(err, VS_ERR_TIMEOUT);
@@ -110,7 +109,7 @@ static void a_get_costs_a_writer_without_a_majority_nothing(void **state)
 	h = open_file(&g, g.member, file, VFS_OPEN_WRITE);
 	OK(vfs_write(g.fs[g.member], &g.c, h, 0, "new", 3, false));
 	cut_from_leader(&g, true);
-	assert_int_equal(writers_collect(g.fs[g.other], file), VS_ERR_TIMEOUT);
+	assert_int_equal(files_collect_writes(g.fs[g.other], file), VS_ERR_TIMEOUT);
 	pass_ms(30000);
 	cut_from_leader(&g, false);
 	pass_ms(3000);
@@ -132,12 +131,12 @@ static void a_writer_that_has_recovered_is_waited_for_again(void **state)
 	h = open_file(&g, g.member, file, VFS_OPEN_WRITE);
 	OK(vfs_write(g.fs[g.member], &g.c, h, 0, "n", 1, false));
 	cut_from_leader(&g, true);
-	assert_int_equal(writers_collect(g.fs[g.other], file), VS_ERR_TIMEOUT);
+	assert_int_equal(files_collect_writes(g.fs[g.other], file), VS_ERR_TIMEOUT);
 	cut_from_leader(&g, false);
 	pass_ms(3000);
 	OK(vfs_write(g.fs[g.member], &g.c, h, 0, "new", 3, false));
 	lose_leader(&g, &thread);
-	OK(writers_collect(g.fs[g.other], file));
+	OK(files_collect_writes(g.fs[g.other], file));
 	end_with_the_write_visible(&g, file, thread);
 }
 
@@ -157,7 +156,7 @@ static void a_get_reaches_a_writer_around_a_broken_link(void **state)
 		OK(vfs_write(g.fs[writer], &g.c, open_file(&g, writer, file, VFS_OPEN_WRITE), 0,
 			     "new", 3, false));
 		OK(vfs_fresh(g.fs[g.other]));
-		OK(writers_collect(g.fs[g.other], file));
+		OK(files_collect_writes(g.fs[g.other], file));
 		OK(vfs_fresh(g.fs[g.other]));
 		OK(vfs_getattr(g.fs[g.other], file, &a[n]));
 	}
@@ -191,13 +190,13 @@ static void a_get_waits_for_a_client_that_moves(void **state)
 	mesh_cut(g.m, A, true);
 	assert_int_equal(pthread_create(&thread, NULL, admit_client_later, &g), 0);
 	mesh_cut(g.m, g.member, true);
-	OK(writers_collect(g.fs[g.other], file));
+	OK(files_collect_writes(g.fs[g.other], file));
 	OK(vfs_getattr(g.fs[g.other], file, &a));
 	assert_int_equal(pthread_join(thread, NULL), 0);
 	/* One that does not come back fails requests only until its session ends (P6). */
 	mesh_cut(g.m, A, true);
 	pass_ms(2 * SESSION_MS);
-	OK(writers_collect(g.fs[g.other], file));
+	OK(files_collect_writes(g.fs[g.other], file));
 	mesh_free(g.m);
 	assert_int_equal(a.size, 3);
 }
@@ -226,7 +225,7 @@ static void a_get_outlasts_a_restart_of_the_writer(void **state)
 
 	(void)state;
 	assert_int_equal(pthread_create(&interrupter, NULL, interrupt_writer, &g), 0);
-	err = writers_collect(g.fs[g.other], file);
+	err = files_collect_writes(g.fs[g.other], file);
 	assert_int_equal(pthread_join(interrupter, NULL), 0);
 	end_with_the_write_visible(&g, file, thread);
 	OK(err);

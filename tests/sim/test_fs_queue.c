@@ -178,12 +178,6 @@ static bool run_seed(struct run *r)
 	return false;
 }
 
-static bool is_never_patient(void *fs)
-{
-	(void)fs;
-	return false;
-}
-
 static void a_batch_does_what_its_transactions_would(void **state)
 {
 	static struct run r;
@@ -193,7 +187,7 @@ static void a_batch_does_what_its_transactions_would(void **state)
 	(void)state;
 	begin_with(&g, 1, false);
 	r.store = replica_keyspace(g.fs[1]->replica);
-	r.queue = queue_new(g.fs[1], is_never_patient);
+	r.queue = queue_new(g.fs[1]);
 	assert_non_null(r.queue);
 	for (r.seed = 1; r.seed <= SEEDS; r.seed++)
 		losses += run_seed(&r);

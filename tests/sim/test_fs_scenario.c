@@ -5,7 +5,6 @@
  */
 /* test-suite: long, ci */
 #include "fs/coherence/lock.h"
-#include "fs/coherence/pending.h"
 #include "fs/coherence/refresh.h"
 #include "fs/state/acl.h"
 #include "tests/lib/coop.h"

@@ -4,7 +4,7 @@
  * moment leaves the old file or the new one.
  */
 #include "engine/object/object_api.h"
-#include "fs/ops/whole.h"
+#include "fs/ops/vfs.h"
 #include "fs/record/record.h"
 #include "tests/unit/test_fs_util.h"
 
@@ -36,7 +36,7 @@ static enum vs_err place_file(struct world *w, struct vfs_handle *h, uint64_t di
 	struct vfs_placement p = {.dir = dir, .path = nm(path), .mode = S_IFREG | 0644, .file = h};
 	enum vs_err err = vfs_place(w->fs, &w->c, &p);
 
-	vfs_let_go(w->fs, p.replaced);
+	files_let_go(w->fs, p.replaced);
 	*replaced = p.replaced;
 	return err;
 }
@@ -184,7 +184,7 @@ static void a_conflict_is_repeated_only_for_a_caller_that_waits(void **state)
 					  .condition = {.check = overtake_once, .arg = &r}};
 
 		assert_int_equal(vfs_place(w.fs, &c, &p), leaves ? VS_ERR_TIMEOUT : VS_OK);
-		vfs_let_go(w.fs, p.replaced);
+		files_let_go(w.fs, p.replaced);
 		assert_true(has(&w, name, leaves ? 2000 : 1));
 	}
 	world_free(&w);

@@ -3,7 +3,7 @@
  * or else have the same result as without it.
  */
 #include "fs/ops/ops.h"
-#include "fs/ops/whole.h"
+#include "fs/ops/vfs.h"
 #include "fs/state/acl.h"
 #include "tests/unit/test_fs_util.h"
 
@@ -233,10 +233,12 @@ static enum vs_err list_xattrs(void)
 /* The mode would allow it, but the ACL's entry for the group does not. */
 static enum vs_err check_access(void)
 {
-	struct vfs_attr a;
-	const enum vs_err err = vfs_stat_committed(w.fs, file, &a);
+	struct files_attr a;
+	const enum vs_err err = files_stat(w.fs, file, &a);
 
-	return err ? err : vfs_access(w.fs, &(struct vfs_call){.uid = USER + 1}, &a, VFS_MAY_WRITE);
+	return err ? err
+		   : files_check_access(w.fs, &(struct files_user){.uid = USER + 1}, &a,
+					VFS_MAY_WRITE);
 }
 
 static enum vs_err create_file(void)

@@ -9,10 +9,9 @@
 #include "fs/coherence/lock.h"
 #include "fs/coherence/lock_loss.h"
 #include "fs/coherence/mapping_int.h"
-#include "fs/coherence/merge.h"
 #include "fs/coherence/notify.h"
-#include "fs/coherence/pending.h"
 #include "fs/coherence/refresh.h"
+#include "fs/draft/draft.h"
 #include "fs/draft/guard.h"
 #include "fs/draft/receipt.h"
 #include "fs/ops/writeback.h"
@@ -507,7 +506,7 @@ static void an_overtaken_truncation_is_repeated(void **state)
 	(void)state;
 	OK(vfs_open(other, &w.c, id, VFS_OPEN_WRITE, &o.theirs));
 	inode_claim(&w.fs->table, o.mine->inode);
-	OK(merge_at_once(w.fs, o.mine->inode, &w.c, shrink_overtaken, &o));
+	OK(commit_at_once(w.fs, o.mine->inode, &w.c, shrink_overtaken, &o));
 	inode_unclaim(&w.fs->table, o.mine->inode);
 	assert_int_equal(o.calls, 2);
 	expect_text(&w, id, "NE");

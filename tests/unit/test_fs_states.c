@@ -2,7 +2,7 @@
  * test_fs_states: the transitions of a file's name and data, each caused by the operation that
  * should cause it.  Every operation also asserts V13 and V14 when it releases its claim.
  */
-#include "fs/coherence/merge.h"
+#include "fs/draft/guard.h"
 #include "fs/ops/writeback.h"
 #include "tests/unit/test_fs_util.h"
 

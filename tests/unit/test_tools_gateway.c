@@ -7,7 +7,7 @@
 #include "consensus/replica/replica_capture.h"
 #include "engine/object/object_names.h"
 #include "engine/store/store_int.h"
-#include "fs/ops/whole.h"
+#include "fs/ops/vfs.h"
 #include "fs/record/record.h"
 #include "tools/s3/server/change.h"
 #include "tools/s3/server/inspect.h"
@@ -84,9 +84,9 @@ static int64_t size_of(struct site *s, const char *key)
 
 static uint64_t entries_of(struct site *s)
 {
-	struct vfs_attr attr;
+	struct files_attr attr;
 
-	OK(vfs_stat_committed(s->w.fs, s->bucket, &attr));
+	OK(files_stat(s->w.fs, s->bucket, &attr));
 	return attr.size;
 }
 
@@ -177,14 +177,14 @@ static void a_reader_gets_one_version(void **state)
 static void no_write_follows_a_conditional_put(void **state)
 {
 	struct vfs_handle *h;
-	struct vfs_attr attr;
+	struct files_attr attr;
 	struct site s;
 
 	(void)state;
 	site_new(&s, 8);
 	OK(put_if(&s, "k", 1, NULL));
 	for (int conditional = 0; conditional < 2; conditional++) {
-		OK(vfs_find(s.w.fs, s.bucket, nm("k"), &attr));
+		OK(files_find(s.w.fs, s.bucket, nm("k"), &attr));
 		OK(vfs_open(s.w.fs, &s.w.c, attr.id, VFS_OPEN_WRITE, &h));
 		OK(put_if(&s, "k", 1, conditional ? "*" : NULL));
 		assert_int_equal(vfs_write(s.w.fs, &s.w.c, h, 0, "x", 1, false),
@@ -210,7 +210,7 @@ static void a_pin_of_many_extents_falls_back_to_a_file(void **state)
 	enum { EXTENTS = CAPTURE_BYTES / 64, STEP = 2 * OBJECT_BLOCK, OFF = STEP + 1 };
 	struct budget budget;
 	struct vfs_handle *h;
-	struct vfs_attr attr;
+	struct files_attr attr;
 	struct source source[2];
 	struct site s;
 	char got[2];
@@ -218,7 +218,7 @@ static void a_pin_of_many_extents_falls_back_to_a_file(void **state)
 	(void)state;
 	site_new(&s, 9);
 	OK(put_if(&s, "k", 0, NULL));
-	OK(vfs_find(s.w.fs, s.bucket, nm("k"), &attr));
+	OK(files_find(s.w.fs, s.bucket, nm("k"), &attr));
 	OK(vfs_open(s.w.fs, &s.w.c, attr.id, VFS_OPEN_WRITE, &h));
 	for (uint64_t n = 0; n < EXTENTS; n++)
 		OK(vfs_write(s.w.fs, &s.w.c, h, n * STEP, "old", 3, false));
@@ -486,10 +486,10 @@ static void a_listing_notices_a_replaced_directory(void **state)
 static void move_behind(void *arg, struct bytes key, const struct version *v)
 {
 	struct site *s = arg;
-	struct vfs_attr to;
+	struct files_attr to;
 
 	(void)v;
-	OK(vfs_find(s->w.fs, s->bucket, nm("a"), &to));
+	OK(files_find(s->w.fs, s->bucket, nm("a"), &to));
 	if (!strcmp(key.p, "m"))
 		OK(vfs_rename(s->w.fs, &s->w.c, s->bucket, nm("z"), to.id, nm("z"), 0));
 }

@@ -18,7 +18,7 @@
  *                   version 1 whose time is the date of the content
  *
  * A directory is an object if it has a digest, and has an unknown one if it outlasted a DELETE or
- * its mark `made`.  If a program sets its body or digest, fs/ops/folder.c renews the digest.
+ * its mark `made`.  If a program sets its body or digest, fs/ops/xattr.c renews the digest.
  *
  * Thread rule: that of the actor; the rest is pure.
  */
