@@ -295,7 +295,7 @@ void service_free(struct service *s)
 	cond_fini(&s->wake);
 	mutex_fini(&s->mutex);
 	budget_fini(&s->budget);
-	free(s->table);
+	watch_table_free(s->table);
 	free(s->absences);
 	free(s);
 }

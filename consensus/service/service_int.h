@@ -25,6 +25,7 @@
 #include "consensus/service/session.h"
 #include "consensus/wire/wire_pool.h"
 #include "engine/base/budget.h"
+#include "engine/base/hash.h"
 #include "engine/base/run_clock.h"
 #include "engine/base/timeouts.h"
 
@@ -50,9 +51,9 @@ enum watch_flags {
 /* The flags of one connection for a run of ids, which are given out in order. */
 #define WATCH_IDS 32u
 struct watch {
-	struct watch *next, *next_of_connection;
+	struct hash_link link; /* by id / WATCH_IDS */
+	struct watch *next_of_connection;
 	struct connection *connection;
-	uint64_t run; /* id / WATCH_IDS */
 	uint8_t flags[WATCH_IDS];
 };
 
@@ -200,6 +201,7 @@ static inline enum vs_err connection_admit_chunk(const struct connection *c, str
 
 /* NULL: no memory.  Release it with free, once no connection is left. */
 struct watch_table *watch_table_new(void);
+void watch_table_free(struct watch_table *t);
 /* The first or next entry of any connection for the id. */
 struct watch *watch_next(const struct service *s, const struct watch *after, uint64_t id);
 uint8_t *watch_find(const struct connection *c, uint64_t id);

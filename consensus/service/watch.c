@@ -6,17 +6,15 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#define BUCKET_BITS 16u
 #define CHANGE_SLOTS 16381u
 #define WATCHES_MAX (1u << 21) /* of all connections together */
 #define WATCHES_EACH_MAX (32u << 10)
 #define WATCHES_EACH_MIN (3u << 10) /* a block of new ids fits */
 
 struct watch_table {
-	uint64_t count;
+	struct hash watches;
 	uint64_t changes;               /* transactions so far */
 	uint64_t changed[CHANGE_SLOTS]; /* by id: the last of them that changed such a key */
-	struct watch *bucket[1u << BUCKET_BITS];
 };
 
 struct watch_table *watch_table_new(void)
@@ -24,18 +22,16 @@ struct watch_table *watch_table_new(void)
 	return calloc(1, sizeof(struct watch_table));
 }
 
-static struct watch **bucket_of(struct watch_table *t, uint64_t run)
+void watch_table_free(struct watch_table *t)
 {
-	return &t->bucket[run * 0x9e3779b97f4a7c15u >> (64 - BUCKET_BITS)];
+	if (t)
+		hash_fini(&t->watches);
+	free(t);
 }
 
 struct watch *watch_next(const struct service *s, const struct watch *after, uint64_t id)
 {
-	struct watch *w = after ? after->next : *bucket_of(s->table, id / WATCH_IDS);
-
-	while (w && w->run != id / WATCH_IDS)
-		w = w->next;
-	return w;
+	return after ? hash_find_next(&after->link) : hash_find(&s->table->watches, id / WATCH_IDS);
 }
 
 uint8_t *watch_find(const struct connection *c, uint64_t id)
@@ -53,14 +49,13 @@ static bool has_room(const struct connection *c)
 	const struct service *s = c->service;
 
 	return c->watch_count < WATCHES_EACH_MIN ||
-	       (c->watch_count < WATCHES_EACH_MAX && s->table->count < WATCHES_MAX);
+	       (c->watch_count < WATCHES_EACH_MAX && s->table->watches.count < WATCHES_MAX);
 }
 
 bool watch_add(struct connection *c, uint64_t id, uint8_t flags)
 {
-	struct watch_table *t = c->service->table;
 	uint8_t *known = watch_find(c, id);
-	struct watch *w, **bucket;
+	struct watch *w;
 
 	if (known) {
 		*known |= flags;
@@ -71,31 +66,20 @@ bool watch_add(struct connection *c, uint64_t id, uint8_t flags)
 		connection_close(c);
 		return false;
 	}
-	bucket = bucket_of(t, id / WATCH_IDS);
-	*w = (struct watch){.next = *bucket,
-			    .next_of_connection = c->watches,
-			    .connection = c,
-			    .run = id / WATCH_IDS};
+	*w = (struct watch){.next_of_connection = c->watches, .connection = c};
 	w->flags[id % WATCH_IDS] = flags;
-	*bucket = c->watches = w;
+	hash_add(&c->service->table->watches, &w->link, id / WATCH_IDS);
+	c->watches = w;
 	c->watch_count++;
-	t->count++;
 	return true;
 }
 
 void watch_forget(struct connection *c)
 {
-	struct watch_table *t = c->service->table;
-
 	for (struct watch *w; (w = c->watches); free(w)) {
-		struct watch **at = bucket_of(t, w->run);
-
-		while (*at != w)
-			at = &(*at)->next;
-		*at = w->next;
+		hash_remove(&c->service->table->watches, &w->link);
 		c->watches = w->next_of_connection;
 	}
-	t->count -= c->watch_count;
 	c->watch_count = 0;
 }
 

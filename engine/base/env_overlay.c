@@ -2,19 +2,20 @@
 
 #include "engine/base/assert.h"
 #include "engine/base/checksum.h"
+#include "engine/base/hash.h"
 #include "engine/base/thread.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #define BLOCK 4096u
-#define BUCKETS 8192u
 #define LEAF 1024u /* blocks per leaf of the block table */
 #define NAME_MAX_LEN 255u
 
 /* A name as it is now: a file, or (gone) none where below has one. */
 struct node {
-	struct node *next, *next_in_bucket;
+	struct hash_link link;
+	struct node *next;
 	char name[NAME_MAX_LEN + 1];
 	bool gone;
 	uint64_t size;
@@ -31,7 +32,7 @@ struct env_overlay {
 	bool locked;
 	struct mutex mutex; /* all nodes; held across reads below, which is slow and simple */
 	struct node *nodes;
-	struct node *buckets[BUCKETS]; /* the same nodes by the hash of their names */
+	struct hash by_name; /* the same nodes */
 };
 
 struct env_file {
@@ -48,17 +49,17 @@ static struct env_overlay *self(struct env *e)
 
 /* --- names --- */
 
-static struct node **bucket_of(struct env_overlay *o, const char *name)
+static uint64_t key_of(const char *name)
 {
-	return &o->buckets[checksum_xxh3(name, strlen(name)) % BUCKETS];
+	return checksum_xxh3(name, strlen(name));
 }
 
 static struct node *find(struct env_overlay *o, const char *name)
 {
-	struct node *n = *bucket_of(o, name);
+	struct node *n = hash_find(&o->by_name, key_of(name));
 
 	while (n && strcmp(n->name, name) != 0)
-		n = n->next_in_bucket;
+		n = hash_find_next(&n->link);
 	return n;
 }
 
@@ -99,8 +100,7 @@ static enum vs_err node_of(struct env_overlay *o, const char *name, struct node 
 	n->size = n->below_size;
 	n->next = o->nodes;
 	o->nodes = n;
-	n->next_in_bucket = *bucket_of(o, name);
-	*bucket_of(o, name) = n;
+	hash_add(&o->by_name, &n->link, key_of(name));
 	*out = n;
 	return VS_OK;
 }
@@ -566,6 +566,7 @@ void env_overlay_close(struct env *e)
 	if (!o)
 		return;
 	overlay_unlock(e);
+	hash_fini(&o->by_name);
 	while ((n = o->nodes)) {
 		o->nodes = n->next;
 		empty(n);
