@@ -181,8 +181,8 @@ const char *restart_obstacle(const struct admin_commands *c, const struct tier_s
 	if (!obstacle && supervised_program_has_failed())
 		obstacle = "the installed program has failed to take over this mount; see the log, "
 			   "then run restart again";
-	if (!obstacle)
-		obstacle = restart_check_program();
+	if (!obstacle && restart_check_program(c->config, c->mountpoint, text))
+		obstacle = text;
 	if (!obstacle)
 		obstacle = explain(dial_failure_get(&c->worker_dials), text);
 	return obstacle ? obstacle : check_new_mount(c, text);

@@ -21,7 +21,7 @@
 #include <unistd.h>
 
 #define OWN_PROGRAM "/proc/self/exe"
-#define VERSION_MS 2000
+#define HEALTH_MS 2000 /* a status request waits for it */
 #define CHECK_MS 30000
 #define OUTPUT_MAX 8192u
 #define PREFIX "veristore: "
@@ -114,21 +114,34 @@ static const char *last_message(char *output)
 	return strncmp(text, PREFIX, strlen(PREFIX)) ? text : text + strlen(PREFIX);
 }
 
-enum vs_err restart_run_check(const struct config *c, const char *mountpoint, const char *options,
-			      char *why)
+/* As run.  why has the program's message after VS_ERR_CONFIG. */
+static enum vs_err run_check(const struct config *c, const char *mountpoint, const char *options,
+			     int ms, char *why)
 {
 	char list[CONFIG_GIVEN_MAX], source[CONFIG_PATH_MAX], point[CONFIG_PATH_MAX],
 		output[OUTPUT_MAX];
-	char *argv[] = {"veristore", "--check=worker", "-f", "-o", list, "--", source, point, NULL};
+	char *mounted[] = {"veristore", "--check=worker", "-f",  "-o", list,
+			   "--",        source,           point, NULL};
+	char *unmounted[] = {"veristore", "--check=worker", "-f", "-o", list, "--no-mount",
+			     "--",        source,           NULL};
 	enum vs_err err;
 
 	snprintf(list, sizeof list, "%s", options);
 	snprintf(source, sizeof source, "%s", c->source);
 	snprintf(point, sizeof point, "%s", mountpoint);
-	err = run(argv, CHECK_MS, output, sizeof output);
+	err = run(c->no_mount ? unmounted : mounted, ms, output, sizeof output);
+	snprintf(why, CONFIG_WHY_MAX, "%s", *output ? last_message(output) : UNUSABLE);
+	return err;
+}
+
+enum vs_err restart_run_check(const struct config *c, const char *mountpoint, const char *options,
+			      char *why)
+{
+	const enum vs_err err = run_check(c, mountpoint, options, CHECK_MS, why);
+
 	if (err == VS_ERR_TIMEOUT)
 		return config_error(why, "veristore --check does not finish");
-	return err ? config_error(why, "%s", *output ? last_message(output) : UNUSABLE) : VS_OK;
+	return err ? VS_ERR_CONFIG : VS_OK;
 }
 
 /* A wrapper script may do anything, so it is not run. */
@@ -144,36 +157,40 @@ static bool is_elf(const char *path)
 	return is;
 }
 
-const char *restart_check_program(void)
+/* As run, for a program other than the running one. */
+static enum vs_err try_program(const struct config *c, const char *mountpoint, char *why)
 {
-	static struct mutex mutex = {PTHREAD_MUTEX_INITIALIZER}; /* of the next two */
-	static struct stat asked;
-	static const char *verdict;
-	const char *path = installed_path(), *obstacle;
 	char *argv[] = {"veristore", "--version", NULL};
 	char text[OUTPUT_MAX], version[32];
+	const enum vs_err err = run(argv, HEALTH_MS, text, sizeof text);
+
+	if (sscanf(text, "veristore %31s", version) == 1 && strverscmp(version, VS_VERSION) < 0)
+		return config_error(why, "the installed program is of an older release than the "
+					 "running one");
+	if (err == VS_ERR_CONFIG)
+		return config_error(why, UNUSABLE);
+	return err ? err : run_check(c, mountpoint, c->given, HEALTH_MS, why);
+}
+
+enum vs_err restart_check_program(const struct config *c, const char *mountpoint, char *why)
+{
+	static struct mutex mutex = {PTHREAD_MUTEX_INITIALIZER};
+	static struct stat passed GUARDED_BY(mutex);
+	const char *path = installed_path();
 	struct stat installed, own;
+	enum vs_err err;
 
 	if (!*path)
-		return NULL;
+		return VS_OK;
 	if (stat(path, &installed) || !S_ISREG(installed.st_mode) || !installed.st_size ||
 	    access(path, X_OK))
-		return UNUSABLE;
+		return config_error(why, UNUSABLE);
 	if (stat(OWN_PROGRAM, &own) || is_same_file(&installed, &own) || !is_elf(path))
-		return NULL;
+		return VS_OK;
 	mutex_lock(&mutex);
-	if (!is_same_file(&installed, &asked)) {
-		const enum vs_err err = run(argv, VERSION_MS, text, sizeof text);
-
-		verdict = err == VS_ERR_CONFIG ? UNUSABLE : NULL;
-		if (sscanf(text, "veristore %31s", version) == 1 &&
-		    strverscmp(version, VS_VERSION) < 0)
-			verdict =
-				"the installed program is of an older release than the running one";
-		if (!err || err == VS_ERR_CONFIG)
-			asked = installed;
-	}
-	obstacle = verdict;
+	err = is_same_file(&installed, &passed) ? VS_OK : try_program(c, mountpoint, why);
+	if (!err)
+		passed = installed;
 	mutex_unlock(&mutex);
-	return obstacle;
+	return err == VS_ERR_CONFIG ? err : VS_OK; /* a shortage says nothing about the program */
 }

@@ -11,10 +11,11 @@
 /* Remember the path that was executed, and the working directory.  Call before that changes. */
 void restart_note_program(void);
 /*
- * Why it cannot, as a static text; or NULL.  Runs each newly installed file once with --version,
- * for up to two seconds.
+ * A newly installed file has to pass --version and its own --check, each for up to two seconds.
+ * VS_ERR_CONFIG: why (CONFIG_WHY_MAX bytes) has the obstacle.
  */
-const char *restart_check_program(void);
+enum vs_err VS_MUST_USE restart_check_program(const struct config *c, const char *mountpoint,
+					      char *why);
 /*
  * Have it check what a new worker with these options needs (`veristore --check=worker`).
  * VS_ERR_CONFIG: why (CONFIG_WHY_MAX bytes) has its message.
