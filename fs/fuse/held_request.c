@@ -7,56 +7,18 @@
 
 #include <errno.h>
 #include <linux/fuse.h>
-#include <stdlib.h>
+#include <stdatomic.h>
 
 /* Each request counts as its bytes and the used part of a stack. */
 #define BYTES_MAX (64u << 20)
 #define STACK_BYTES (64u << 10)
-#define RETRIES 256u
-#define OPERANDS 2u
-
-/* The objects of a request beside its own that are delegated to other mounts; or 0. */
-struct operands {
-	uint64_t id[OPERANDS];
-};
-
-/* A system call that the kernel is beginning again. */
-struct retry {
-	_Atomic uint32_t caller; /* 0: there is none */
-	struct operands awaits;
-};
-
-struct held_requests {
-	_Atomic size_t bytes;
-	struct mutex mutex;
-	struct retry retries[RETRIES]; /* by caller */
-};
 
 struct held_request {
 	struct fuse_request request;
 	struct held_requests *all;
-	struct operands awaits;
+	struct held_operands awaits;
 	bool is_retry;
 };
-
-struct held_requests *held_requests_new(void)
-{
-	struct held_requests *all = calloc(1, sizeof *all);
-
-	if (all)
-		mutex_init(&all->mutex);
-	return all;
-}
-
-void held_requests_free(struct held_requests *all)
-{
-	if (!all)
-		return;
-	while (all->bytes)
-		fs_sleep(1);
-	mutex_fini(&all->mutex);
-	free(all);
-}
 
 /* --- what a request waits for --- */
 
@@ -79,10 +41,10 @@ static uint64_t find(struct fs *fs, uint64_t dir, const char *name)
 	return object_lookup(fs->keys, dir, bytes_text(name), &e) ? 0 : e.object;
 }
 
-static struct operands foreign_operands(const struct fuse_glue *g, const struct rawreq *raw,
-					const char *arg)
+static struct held_operands foreign_operands(const struct fuse_glue *g, const struct rawreq *raw,
+					     const char *arg)
 {
-	struct operands o = {{0}};
+	struct held_operands o = {{0}};
 	uint64_t node; /* the first field of fuse_link_in, fuse_rename_in and fuse_rename2_in */
 
 	if (raw->opcode == FUSE_LINK) {
@@ -97,7 +59,7 @@ static struct operands foreign_operands(const struct fuse_glue *g, const struct 
 	} else if (raw->opcode == FUSE_LOOKUP || locks_directory(raw)) {
 		o.id[0] = find(g->fs, raw->inode, arg);
 	}
-	for (uint32_t n = 0; n < OPERANDS; n++)
+	for (uint32_t n = 0; n < HELD_OPERANDS; n++)
 		o.id[n] = delegation_is_foreign(g->fs, o.id[n]) ? o.id[n] : 0;
 	return o;
 }
@@ -111,32 +73,27 @@ static bool is_held_elsewhere(struct fs *fs, uint64_t id)
 /* --- beginning a call again --- */
 
 /* False: the slot is in use. */
-static bool begin_retry(struct held_requests *all, uint32_t caller, struct operands awaits)
+static bool begin_retry(struct held_requests *all, uint32_t caller, struct held_operands awaits)
 {
-	struct retry *r = &all->retries[caller % RETRIES];
-	bool is_free;
+	struct held_retry *r = &all->retries[caller % HELD_RETRIES];
 
-	mutex_lock(&all->mutex);
-	is_free = !r->caller;
-	if (is_free) {
-		r->awaits = awaits;
-		r->caller = caller;
-	}
-	mutex_unlock(&all->mutex);
-	return is_free;
+	if (!atomic_compare_exchange_strong(&r->caller, &(uint32_t){0}, caller))
+		return false;
+	/* Only the caller's next request reads it, and that follows the reply to this one. */
+	r->awaits = awaits;
+	atomic_store(&r->caller, caller);
+	return true;
 }
 
 /* False: the caller repeats no call. */
-static bool end_retry(struct held_requests *all, uint32_t caller, struct operands *awaits)
+static bool end_retry(struct held_requests *all, uint32_t caller, struct held_operands *awaits)
 {
-	struct retry *r = &all->retries[caller % RETRIES];
+	struct held_retry *r = &all->retries[caller % HELD_RETRIES];
 
 	if (!caller || r->caller != caller)
 		return false;
-	mutex_lock(&all->mutex);
 	*awaits = r->awaits;
 	r->caller = 0;
-	mutex_unlock(&all->mutex);
 	return true;
 }
 
@@ -149,7 +106,7 @@ static int await_operands(const struct held_request *r)
 			       !(r->request.slot && r->request.slot->is_repeated);
 	enum vs_err err = VS_OK;
 
-	for (uint32_t n = 0; n < OPERANDS && !err; n++) {
+	for (uint32_t n = 0; n < HELD_OPERANDS && !err; n++) {
 		if (r->is_retry) {
 			err = delegation_recall(fs, r->awaits.id[n]);
 		} else if (may_retry && delegation_is_withheld(fs, r->awaits.id[n]) &&

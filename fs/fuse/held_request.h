@@ -17,11 +17,24 @@
 
 #include "fs/fuse/fuse_ops.h"
 
-struct held_requests;
+#define HELD_RETRIES 256u
+#define HELD_OPERANDS 2u
 
-struct held_requests *held_requests_new(void); /* NULL: out of memory */
-/* Waits for their threads.  all may be NULL. */
-void held_requests_free(struct held_requests *all);
+/* The objects of a request beside its own that are delegated to other mounts; or 0. */
+struct held_operands {
+	uint64_t id[HELD_OPERANDS];
+};
+
+/* All zeros at first.  Its threads use it until `bytes` is 0. */
+struct held_requests {
+	_Atomic size_t bytes;
+	/* The system calls that the kernel is beginning again, by caller. */
+	struct held_retry {
+		_Atomic uint32_t caller; /* 0: there is none */
+		struct held_operands awaits;
+	} retries[HELD_RETRIES];
+};
+
 /*
  * fuse_request_serve for an admitted request, now or in another thread.  may_wait: enough other
  * threads are free.  r is borrowed for the call.

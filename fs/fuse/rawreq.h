@@ -107,6 +107,7 @@ struct rawreq {
 	uint64_t interrupts; /* INTERRUPT: which request */
 	uint64_t found;      /* LOOKUP: the object that the gate has seen under the name; or 0 */
 	struct rawreq_kind kind;
+	bool is_own;      /* from a thread of own_call.h, so it needs no barrier */
 	bool mount_point; /* asks for the attributes of the root */
 	bool tmpfile;     /* TMPFILE, which looks like CREATE to libfuse */
 	bool statx;       /* STATX, which looks like GETATTR */
