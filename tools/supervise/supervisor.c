@@ -189,7 +189,7 @@ static bool receive(struct supervisor *s)
 	return true;
 }
 
-/* Returns its wait status.  A thread that waits in a notification delays that (journal.c). */
+/* Returns its wait status.  A thread that waits in a notification delays that (kernel.c). */
 static int reap(const struct supervisor *s)
 {
 	int status;
