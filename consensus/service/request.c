@@ -82,7 +82,7 @@ static enum vs_err serve_ask(struct connection *c, struct reader *r, struct writ
 	const struct bytes question = wire_rest(r);
 	uint8_t answer;
 
-	if (r->bad || question.len > WIRE_QUESTION_MAX)
+	if (r->bad || question.len > REPLICA_QUESTION_MAX)
 		return VS_ERR_BAD_FRAME;
 	if (!may_ask(c, session, question))
 		return VS_ERR_ACCES;
@@ -331,7 +331,7 @@ void service_ask(struct service *s, uint64_t session, uint32_t from, uint64_t to
 	bool is_attached = false;
 	struct connection *c;
 
-	if (!s->count || question.len > WIRE_QUESTION_MAX)
+	if (!s->count || question.len > REPLICA_QUESTION_MAX)
 		return;
 	mutex_lock(&s->mutex);
 	for (c = s->connections; c && (c->session_id != session || !c->attached || c->closed);)

@@ -51,6 +51,7 @@ enum vs_err lock_store(struct fs *fs, struct inode *i, struct object_lock *want,
 		if (!err && !unlock && txn_is_empty(&u.txn))
 			err = cache_fresh_open_files(fs);
 	} while (update_again(&u, &err) || (!err && is_partial));
+	lock_queue_note_change(fs, i->id);
 	fs->coherence->locks->failures += err && err != VS_ERR_BUSY;
 	/* after no answer the last lock may go at any time: that is no loss */
 	if (unlock && (err || hold_find(fs, &k, KEY_LOCK_HOLDER, i->id)))
@@ -99,7 +100,7 @@ enum vs_err lock_cache_end(struct fs *fs, struct inode *i)
 						.owner = cache->owner,
 						.pid = cache->pid,
 						.start = s.start,
-						.end = lock_last_byte(s)};
+						.end = s.end == UINT64_MAX ? s.end : s.end - 1};
 
 			err = lock_store(fs, i, &l, r == LOCK_FREE);
 		}
@@ -211,11 +212,12 @@ bool lock_cache_expire(struct fs *fs)
 	return left;
 }
 
-enum vs_err lock_cache_test(struct fs *fs, uint64_t id, const struct object_lock *want,
-			    struct object_lock *there)
+enum vs_err lock_test(struct fs *fs, uint64_t id, struct object_lock *want,
+		      struct object_lock *there)
 {
 	enum vs_err err;
 
+	want->session = fs->session;
 	for (uint64_t asked = 0;
 	     (err = object_lock_test(fs->keys, id, want, there)) == VS_ERR_BUSY &&
 	     there->pid == LOCK_CACHE_PID;

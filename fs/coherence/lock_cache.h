@@ -33,8 +33,5 @@ enum vs_err VS_MUST_USE lock_cache_give_way(struct fs *fs, struct inode *i);
 void lock_cache_free(struct fs *fs, struct inode *i);
 /* End the caches whose time is over; no claim is held.  False: none is left. */
 bool lock_cache_expire(struct fs *fs);
-/* object_lock_test, after having a cache end; no claim is held. */
-enum vs_err VS_MUST_USE lock_cache_test(struct fs *fs, uint64_t id, const struct object_lock *want,
-					struct object_lock *there);
 
 #endif

@@ -6,38 +6,26 @@
 
 #include <stdio.h>
 
-/* The locks on one file that were granted in one epoch. */
-struct expired {
-	uint64_t id, epoch;
-};
-
-static bool is_among(const struct expired *e, const struct holder *h)
-{
-	return h->state == HOLDER_HELD && h->id == e->id && h->epoch == e->epoch;
-}
-
-/* Those of the oldest epoch, which fs->lock_epoch becomes.  False: no lock is held. */
-static bool find_oldest(struct fs *fs, struct expired *e)
+/* A file with locks of the oldest epoch, which fs->lock_epoch becomes; or 0. */
+static uint64_t find_oldest(struct fs *fs, uint64_t *epoch)
 {
 	struct lock_table *t = fs->coherence->locks;
+	uint64_t id = *epoch = 0;
 
-	*e = (struct expired){0};
 	mutex_lock(&t->mutex);
-	for (uint32_t n = 0; n < BUCKETS; n++) {
-		for (const struct holder *h = t->bucket[n]; h; h = h->next) {
-			if (h->state == HOLDER_HELD && (!e->id || h->epoch < e->epoch)) {
-				e->id = h->id;
-				e->epoch = h->epoch;
-			}
+	for (const struct holder *h = NULL; (h = holder_next(t, h));) {
+		if (h->state == HOLDER_HELD && (!id || h->epoch < *epoch)) {
+			id = h->link.key;
+			*epoch = h->epoch;
 		}
 	}
-	fs->lock_epoch = e->epoch;
+	fs->lock_epoch = *epoch;
 	mutex_unlock(&t->mutex);
-	return e->id;
+	return id;
 }
 
 /* A session keeps or loses all its locks on a file together (object_absence.h). */
-static enum vs_err VS_MUST_USE reclaim_file(struct fs *fs, const struct expired *e)
+static enum vs_err VS_MUST_USE reclaim_file(struct fs *fs, uint64_t id, uint64_t ended_epoch)
 {
 	struct lock_table *t = fs->coherence->locks;
 	char path[FS_PATH_TEXT_MAX] = "";
@@ -46,25 +34,27 @@ static enum vs_err VS_MUST_USE reclaim_file(struct fs *fs, const struct expired 
 	struct update u;
 	enum vs_err err;
 
-	vs_assert(e->epoch); /* V26 */
+	vs_assert(ended_epoch); /* V26 */
 	update_begin(&u, fs, &c, NULL);
 	do {
 		u.txn.use_reserve = true;
-		err = hold_txn_require(fs, &u.txn, KEY_LOCK_HOLDER, e->id);
+		err = hold_txn_require(fs, &u.txn, KEY_LOCK_HOLDER, id);
 		if (!err)
 			err = object_txn_keep_lock_epoch(fs->keys, &u.txn, fs->session, &epoch);
 	} while (update_again(&u, &err));
 	if (err && err != VS_ERR_NOENT)
 		return err;
 	if (err)
-		object_describe_file(fs->keys, e->id, aside_of(fs, ASIDE_PENDING, e->id).dir, path,
+		object_describe_file(fs->keys, id, aside_of(fs, ASIDE_PENDING, id).dir, path,
 				     sizeof path);
 	mutex_lock(&t->mutex);
-	for (struct holder *h = *holder_bucket(t, e->id); h; h = h->next) {
-		if (is_among(e, h) && err) {
+	for (struct holder *h = hash_find(&t->holders, id); h; h = hash_find_next(&h->link)) {
+		if (h->state != HOLDER_HELD || h->epoch != ended_epoch)
+			continue;
+		if (err) {
 			holder_move(fs, h, HOLDER_LOST);
 			h->path = strdup(path);
-		} else if (is_among(e, h)) {
+		} else {
 			h->epoch = epoch ? epoch : c.index;
 			holder_record(h);
 		}
@@ -85,7 +75,7 @@ static enum vs_err VS_MUST_USE check_epoch(struct fs *fs, struct txn *t, uint64_
 
 enum vs_err lock_reclaim(struct fs *fs)
 {
-	struct expired e;
+	uint64_t id, epoch;
 	enum vs_err err = check_epoch(fs, NULL, fs->lock_epoch);
 
 	if (err != VS_ERR_COND)
@@ -94,17 +84,18 @@ enum vs_err lock_reclaim(struct fs *fs)
 	err = replica_barrier(fs->replica);
 	while (atomic_exchange(&fs->coherence->locks->reclaiming, true))
 		fs_sleep(1);
-	while (!err && find_oldest(fs, &e) && (err = check_epoch(fs, NULL, e.epoch)) == VS_ERR_COND)
-		err = reclaim_file(fs, &e);
+	while (!err && (id = find_oldest(fs, &epoch)) &&
+	       (err = check_epoch(fs, NULL, epoch)) == VS_ERR_COND)
+		err = reclaim_file(fs, id, epoch);
 	fs->coherence->locks->reclaiming = false;
 	return err;
 }
 
 /*
- * Whether a lock is lost, on any file or on that one.  All their releases may come until *until_ms.
- * path may be NULL.
+ * Whether a lock is lost, on that file or for NULL on any.  All their releases may come until
+ * *until_ms. path may be NULL.
  */
-static bool find_lost(struct lock_table *t, bool any, uint64_t id, uint64_t *until_ms, char *path)
+static bool find_lost(struct lock_table *t, const uint64_t *id, uint64_t *until_ms, char *path)
 {
 	const struct holder *first = NULL;
 
@@ -112,14 +103,12 @@ static bool find_lost(struct lock_table *t, bool any, uint64_t id, uint64_t *unt
 	if (!t || !t->count[HOLDER_LOST])
 		return false;
 	mutex_lock(&t->mutex);
-	for (uint32_t n = 0; n < BUCKETS; n++) {
-		for (const struct holder *h = t->bucket[n]; h; h = h->next) {
-			if (h->state == HOLDER_LOST &&
-			    (any || h->id == id || h->handle == &t->root) &&
-			    h->handle->release_until_ms < *until_ms) {
-				first = h;
-				*until_ms = h->handle->release_until_ms;
-			}
+	for (const struct holder *h = NULL; (h = holder_next(t, h));) {
+		if (h->state == HOLDER_LOST &&
+		    (!id || h->link.key == *id || h->handle == &t->root) &&
+		    h->handle->release_until_ms < *until_ms) {
+			first = h;
+			*until_ms = h->handle->release_until_ms;
 		}
 	}
 	if (first && path)
@@ -130,7 +119,7 @@ static bool find_lost(struct lock_table *t, bool any, uint64_t id, uint64_t *unt
 
 void lock_lost_file(struct fs *fs, char path[FS_PATH_TEXT_MAX])
 {
-	if (!find_lost(fs->coherence->locks, true, 0, &(uint64_t){0}, path))
+	if (!find_lost(fs->coherence->locks, NULL, &(uint64_t){0}, path))
 		*path = 0;
 }
 
@@ -144,7 +133,7 @@ enum vs_err lock_check_lost(struct fs *fs, uint64_t id)
 	if (id && delegation_refuses_changes(fs, id))
 		return VS_ERR_LOST;
 	/* The last close may have returned already.  A later one must not let this change pass. */
-	while (find_lost(t, any, id, &until_ms, NULL)) {
+	while (find_lost(t, any ? NULL : &id, &until_ms, NULL)) {
 		fs_sleep(1);
 		if (fs_now_ms(fs) >= until_ms || t->lost_closes != closes)
 			return VS_ERR_LOST;
@@ -159,20 +148,4 @@ enum vs_err lock_require(struct fs *fs, struct txn *t, uint64_t id)
 	if (!err && t)
 		err = check_epoch(fs, t, fs->lock_epoch);
 	return err ? err : lock_check_lost(fs, id);
-}
-
-void lock_forget_lost(struct fs *fs, const struct vfs_handle *h)
-{
-	struct lock_table *t = fs->coherence->locks;
-
-	if (!h->locks)
-		return;
-	mutex_lock(&t->mutex);
-	for (struct holder **at = holder_bucket(t, h->inode->id); *at;) {
-		if ((*at)->handle == h && (*at)->state == HOLDER_LOST)
-			(void)holder_remove(fs, at, &(struct object_lock){0});
-		else
-			at = &(*at)->next;
-	}
-	mutex_unlock(&t->mutex);
 }

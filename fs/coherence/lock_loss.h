@@ -20,8 +20,6 @@ enum vs_err VS_MUST_USE lock_reclaim(struct fs *fs);
 enum vs_err VS_MUST_USE lock_check_lost(struct fs *fs, uint64_t id);
 /* Both of these.  Unless t is NULL, add the condition on the lock epoch. */
 enum vs_err VS_MUST_USE lock_require(struct fs *fs, struct txn *t, uint64_t id);
-/* h is being released, so its lost locks forbid nothing any more. */
-void lock_forget_lost(struct fs *fs, const struct vfs_handle *h);
 /* The path of a file with a lost lock; empty if there is none.  Does not block. */
 void lock_lost_file(struct fs *fs, char path[FS_PATH_TEXT_MAX]);
 

@@ -1,7 +1,12 @@
-#include "fs/coherence/lock.h"
 #include "fs/coherence/lock_int.h"
 
 #include <stdlib.h>
+
+static const uint8_t holder_transitions[HOLDER_STATES] = {
+	[HOLDER_IDLE] = TO(HOLDER_HELD),
+	[HOLDER_HELD] = TO(HOLDER_IDLE) | TO(HOLDER_LOST),
+	[HOLDER_LOST] = TO(HOLDER_IDLE),
+};
 
 enum vs_err lock_table_new(struct lock_table **out)
 {
@@ -10,6 +15,7 @@ enum vs_err lock_table_new(struct lock_table **out)
 	if (!t)
 		return VS_ERR_NOMEM;
 	mutex_init(&t->mutex);
+	worker_init(&t->sender);
 	*out = t;
 	return VS_OK;
 }
@@ -18,46 +24,44 @@ void lock_table_free(struct lock_table *t)
 {
 	if (!t)
 		return;
-	for (uint32_t state = 0; state < HOLDER_STATES; state++)
-		vs_assert(!t->count[state]); /* each has gone with its handle */
+	vs_assert(!t->holders.count); /* each has gone with its handle */
+	hash_fini(&t->holders);
+	free(t->places);
+	worker_fini(&t->sender);
 	mutex_fini(&t->mutex);
 	free(t);
 }
 
-struct holder **holder_find(struct lock_table *t, uint64_t id, uint64_t owner, bool flock)
+struct holder *holder_find(struct lock_table *t, uint64_t id, uint64_t owner, bool flock)
 {
-	struct holder **p = holder_bucket(t, id);
+	struct holder *h = hash_find(&t->holders, id);
 
-	while (*p && ((*p)->id != id || (*p)->owner != owner || (*p)->flock != flock ||
-		      (*p)->state == HOLDER_LOST))
-		p = &(*p)->next;
-	return p;
+	while (h && (h->owner != owner || h->flock != flock || h->state == HOLDER_LOST))
+		h = hash_find_next(&h->link);
+	return h;
 }
 
 struct holder *holder_add(struct lock_table *t, struct vfs_handle *handle,
 			  const struct object_lock *l, struct ledger_entry *entry)
 {
-	struct holder **at = holder_bucket(t, handle->inode->id);
+	struct holder *h = malloc(sizeof *h);
 
-	while (*at)
-		at = &(*at)->next;
-	*at = malloc(sizeof **at);
-	if (!*at)
+	if (!h)
 		return NULL;
-	**at = (struct holder){.handle = handle,
-			       .entry = entry,
-			       .id = handle->inode->id,
-			       .owner = l->owner,
-			       .pid = l->pid,
-			       .flock = l->flock};
+	*h = (struct holder){.handle = handle,
+			     .entry = entry,
+			     .owner = l->owner,
+			     .pid = l->pid,
+			     .flock = l->flock};
+	hash_add(&t->holders, &h->link, handle->inode->id);
 	t->count[HOLDER_IDLE]++;
-	return *at;
+	return h;
 }
 
 struct holder *holder_get(struct lock_table *t, struct vfs_handle *handle,
 			  const struct object_lock *l)
 {
-	struct holder *h = *holder_find(t, handle->inode->id, l->owner, l->flock);
+	struct holder *h = holder_find(t, handle->inode->id, l->owner, l->flock);
 
 	if (!h && !(h = holder_add(t, handle, l, NULL)))
 		return NULL;
@@ -130,20 +134,32 @@ enum vs_err holder_note(struct fs *fs, struct holder *h, const struct object_loc
 	return err;
 }
 
-bool holder_remove(struct fs *fs, struct holder **at, struct object_lock *all)
+struct object_lock holder_remove(struct fs *fs, struct holder *h)
 {
-	struct holder *h = *at;
+	const struct object_lock all = {.flock = h->flock, .owner = h->owner, .end = UINT64_MAX};
 
-	if (!h)
-		return false;
-	*all = (struct object_lock){.flock = h->flock, .owner = h->owner, .end = UINT64_MAX};
 	if (h->state != HOLDER_IDLE)
 		holder_move(fs, h, HOLDER_IDLE);
 	vs_assert(!has_ranges(h));
 	fs->coherence->locks->count[HOLDER_IDLE]--;
-	*at = h->next;
+	hash_remove(&fs->coherence->locks->holders, &h->link);
 	ledger_remove(h->entry);
 	free(h->path);
 	free(h);
-	return true;
+	return all;
+}
+
+bool lock_user_find(struct fs *fs, uint64_t id, struct lock_user *out)
+{
+	struct lock_table *t = fs->coherence->locks;
+	const struct holder *h;
+
+	mutex_lock(&t->mutex);
+	h = holder_next(t, NULL);
+	while (h && (h->state == HOLDER_IDLE || h->handle == &t->root || (id && h->link.key != id)))
+		h = holder_next(t, h);
+	if (h)
+		*out = (struct lock_user){h->link.key, (int32_t)h->pid};
+	mutex_unlock(&t->mutex);
+	return h;
 }

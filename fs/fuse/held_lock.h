@@ -1,14 +1,17 @@
 /*
- * held_lock: lock_user.h for any mount, whether the kernel or the cluster keeps its locks.
+ * held_lock: the programs that count on a lock, whether the kernel or the cluster keeps it.
+ *
+ * Linux cannot tell a program that its lock has ended.  It would go on through the next mount, as
+ * if it still had it.  So a mount that is asked to stop waits for these programs, or kills them.
  *
  * Thread rule: thread-safe.
  */
 #ifndef VS_FS_HELD_LOCK_H
 #define VS_FS_HELD_LOCK_H
 
-#include "fs/coherence/lock_user.h"
+#include "fs/coherence/lock.h"
 
-/* minor: of the mount's device.  The kernel hides the processes of other PID namespaces. */
+/* As lock_user_find.  minor: of the mount's device.  The kernel hides other PID namespaces. */
 bool held_lock_find(struct fs *fs, uint32_t minor, uint64_t id, struct lock_user *out);
 /*
  * Kill the processes that have a locked file open, because any of them may share the lock.  Call

@@ -25,8 +25,9 @@ enum question_kind {
 	QUESTION_SAVE_ALL = 32, /* this and the next two: rollcall.h */
 	QUESTION_SYNC_ALL,
 	QUESTION_HOLDS,
-	QUESTION_PROBE, /* what does that owner wait for? (deadlock.h) */
-	QUESTION_USES,  /* does that mount use the volume? (rollcall.h) */
+	QUESTION_PROBE,       /* what does that owner wait for? (deadlock.h) */
+	QUESTION_USES,        /* does that mount use the volume? (rollcall.h) */
+	QUESTION_PLACES = 48, /* from level 6 on, and in the format of lock_queue.h */
 };
 
 /* The answers to the questions that are queued , and to QUESTION_BUSY. */

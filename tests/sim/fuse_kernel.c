@@ -269,7 +269,7 @@ static int take_reply(struct fk *k, const struct fuse_out_header *head, const ui
 		left -= len;
 	}
 	vs_assert(!left);
-	if (r->head.opcode != FUSE_SETLKW && coop_now_ns() - r->began_ns > k->longest_ns)
+	if (coop_now_ns() - r->began_ns > k->longest_ns)
 		k->longest_ns = coop_now_ns() - r->began_ns;
 	TAILQ_REMOVE(&k->requests, r, link);
 	r->is_done = true;

@@ -39,7 +39,7 @@ void fk_unmount(struct fk *k);
 void fk_delay(struct fk *k, uint32_t opcode, uint32_t max_us);
 /* A cached write takes up to max_us between filling its pages and sending them. */
 void fk_delay_cached_writes(struct fk *k, uint32_t max_us);
-/* For the reply to any request so far but a lock, which waits for other programs. */
+/* For the reply to any request so far. */
 uint64_t fk_longest_wait_ns(const struct fk *k);
 __attribute__((format(printf, 2, 3))) void fk_trace(const struct fk *k, const char *format, ...);
 

@@ -1,10 +1,12 @@
-/* test_fs_client_costs: a lock costs no more beside many open files, or with many clients. */
+/* test_fs_client_costs: a lock costs no more beside many open files, and many clients take turns.
+ */
+#include "fs/coherence/lock_queue.h"
 #include "fs/coherence/refresh.h"
 #include "tests/sim/client_group.h"
 
 #include <pthread.h>
 
-enum { FILES = 600, ROUNDS = 20, CLIENTS = 30, TURNS_IN_ALL = 300 };
+enum { FILES = 600, ROUNDS = 20, CLIENTS = 30, TURNS_IN_ALL = 600 };
 
 static struct vfs_handle *open_for_kernel(struct group *g, uint64_t file)
 {
@@ -181,39 +183,61 @@ static void idle_owners_give_up_their_files_together(void **state)
 struct contender {
 	struct client *client;
 	struct fs *fs;
-	uint64_t file;
+	struct vfs_handle *h;
 	uint32_t turns;
+	uint32_t most_passed; /* turns of others during one of its waits */
 	pthread_t thread;
 };
 
-/* As flock(1) around a short command. */
+static const struct object_lock whole = {.flock = true,
+					 .write = true,
+					 .owner = 1,
+					 .end = UINT64_MAX};
+static uint32_t turns_so_far;
+
+/* As fuse_lock.c does. */
+static void await_lock(struct contender *c)
+{
+	struct object_lock want = whole;
+	struct vfs_call call = {0};
+	enum vs_err err = lock_queue_exists(c->fs, c->h->inode->id)
+				  ? VS_ERR_BUSY
+				  : lock_take_with(c->fs, &call, c->h, &want);
+	struct lock_wait w;
+
+	lock_wait_begin(c->fs, &w, c->h->inode, &want);
+	while (err == VS_ERR_BUSY) {
+		if (lock_wait_has_turn(c->fs, &w))
+			err = lock_take_with(c->fs, &call, c->h, &want);
+		else
+			lock_wait_sleep(c->fs, &w, UINT32_MAX);
+	}
+	lock_wait_end(c->fs, &w);
+	OK(err);
+}
+
+static void unlock(struct contender *c)
+{
+	struct object_lock want = whole;
+
+	OK(vfs_unlock(c->fs, &(struct vfs_call){0}, c->h, &want));
+}
+
+/* It asks again at once, which is the worst for the others. */
 static void *contend(void *arg)
 {
 	struct contender *c = arg;
-	struct vfs_call call = {0};
-	struct vfs_handle *h;
 
-	OK(vfs_fresh(c->fs));
-	OK(vfs_open(c->fs, &call, c->file, 0, &h));
 	for (uint32_t n = 0; n < c->turns; n++) {
-		struct object_lock want = {.flock = true,
-					   .write = true,
-					   .owner = 1,
-					   .end = UINT64_MAX};
-		struct lock_sleeper s;
-		enum vs_err err;
+		const uint32_t before = turns_so_far;
 
-		lock_sleep_begin(c->fs, &s, h->inode);
-		while ((err = lock_take_with(c->fs, &call, h, &want)) == VS_ERR_BUSY)
-			while (!lock_sleep_is_over(c->fs, &s, &want))
-				usleep(LOCK_LOOK_MS * 1000);
-		lock_sleep_end(c->fs, &s);
-		OK(err);
+		await_lock(c);
+		if (turns_so_far - before > c->most_passed)
+			c->most_passed = turns_so_far - before;
+		turns_so_far++;
 		usleep(5000);
-		OK(vfs_unlock(c->fs, &call, h, &want));
-		usleep(5000);
+		unlock(c);
 	}
-	vfs_release(c->fs, h);
 	return NULL;
 }
 
@@ -225,49 +249,103 @@ static uint64_t requests_of(const struct contender *c)
 	return st.requests;
 }
 
+static void start(struct contender *c, uint32_t turns)
+{
+	c->turns = turns;
+	c->most_passed = 0;
+	assert_int_equal(pthread_create(&c->thread, NULL, contend, c), 0);
+}
+
 static uint64_t requests_for_turns(struct contender *all, uint32_t count)
 {
 	uint64_t requests = 0;
 
 	for (struct contender *c = all; c < all + count; c++) {
 		requests -= requests_of(c);
-		c->turns = TURNS_IN_ALL / count;
-		assert_int_equal(pthread_create(&c->thread, NULL, contend, c), 0);
+		start(c, TURNS_IN_ALL / count);
 	}
 	for (struct contender *c = all; c < all + count; c++) {
 		assert_int_equal(pthread_join(c->thread, NULL), 0);
 		requests += requests_of(c);
+		assert_in_range(c->most_passed, count - 1, 2 * count);
 	}
+	print_message("%u clients: %llu requests\n", count, (unsigned long long)requests);
 	return requests;
 }
 
-static void ten_times_the_clients_do_not_double_the_cost_of_a_lock(void **state)
+static void attach(struct group *g, struct contender *all, uint32_t count)
 {
-	struct contender all[CLIENTS];
-	struct group g;
-	uint64_t file, few, many;
+	const uint64_t file = write_file(g, A, OBJECT_ROOT, "f", 1);
 
-	(void)state;
-	begin(&g);
-	file = write_file(&g, A, OBJECT_ROOT, "f", 1);
-	for (uint32_t n = 0; n < CLIENTS; n++) {
-		struct client_config config = mesh_client_config(g.m, B, n % 3 + 1);
+	for (uint32_t n = 0; n < count; n++) {
+		struct client_config config = mesh_client_config(g->m, B, n % 3 + 1);
 		struct fs_config fc = {.dirty_bytes = FS_DIRTY_MIN, .lease_ms = LEASE_MS};
 		char why[CHANNEL_WHY_MAX];
 
-		all[n].file = file;
 		OK(client_open(&config, &all[n].client, why));
 		fc.replica = client_replica(all[n].client);
 		OK(fs_new(&fc, &all[n].fs));
+		OK(vfs_fresh(all[n].fs));
+		OK(vfs_open(all[n].fs, &g->c, file, 0, &all[n].h));
 	}
-	few = requests_for_turns(all, 3);
-	many = requests_for_turns(all, CLIENTS);
-	for (uint32_t n = 0; n < CLIENTS; n++) {
+}
+
+static void detach(struct group *g, struct contender *all, uint32_t count)
+{
+	for (uint32_t n = 0; n < count; n++) {
 		OK(fs_free(all[n].fs));
 		client_close(all[n].client);
 	}
-	mesh_free(g.m);
-	assert_in_range(many, 2 * TURNS_IN_ALL, 2 * few);
+	mesh_free(g->m);
+}
+
+static void clients_take_turns_at_a_cost_that_does_not_grow(void **state)
+{
+	struct contender all[CLIENTS];
+	uint64_t few, many;
+	struct group g;
+
+	(void)state;
+	begin(&g);
+	attach(&g, all, CLIENTS);
+	few = requests_for_turns(all, 3);
+	many = requests_for_turns(all, CLIENTS);
+	detach(&g, all, CLIENTS);
+	assert_in_range(many, 2 * TURNS_IN_ALL, few + few / 4);
+}
+
+/* Neither a waiter nor a holder that does not answer makes the next one wait for its renewal. */
+static void the_turn_passes_a_silent_mount(void **state)
+{
+	enum { HOLDER, GONE, NEXT, COUNT };
+	enum silence { OF_WAITER, OF_HOLDER, SILENCES };
+
+	(void)state;
+	for (enum silence silence = 0; silence < SILENCES; silence++) {
+		struct contender all[COUNT];
+		struct lock_wait w;
+		uint64_t began_ns;
+		struct group g;
+
+		begin(&g);
+		attach(&g, all, COUNT);
+		await_lock(&all[HOLDER]);
+		if (silence == OF_HOLDER)
+			replica_set_answer(all[HOLDER].fs->replica, NULL, NULL);
+		lock_wait_begin(all[GONE].fs, &w, all[GONE].h->inode, &whole);
+		assert_false(lock_wait_has_turn(all[GONE].fs, &w));
+		pass_ms(200);
+		lock_wait_end(all[GONE].fs, &w);
+		replica_set_answer(all[GONE].fs->replica, NULL, NULL);
+		(void)make_dir(&g, A, "later");
+		start(&all[NEXT], 1);
+		pass_ms(300);
+		began_ns = coop_now_ns();
+		unlock(&all[HOLDER]);
+		assert_int_equal(pthread_join(all[NEXT].thread, NULL), 0);
+		assert_in_range(coop_now_ns() - began_ns, 0, 300 * MS);
+		detach(&g, all, COUNT);
+	}
 }
 
 int main(void)
@@ -277,7 +355,8 @@ int main(void)
 		cmocka_unit_test(an_idle_mount_does_no_work_for_each_locked_file),
 		cmocka_unit_test(commits_begin_no_survey_of_all_open_files),
 		cmocka_unit_test(idle_owners_give_up_their_files_together),
-		cmocka_unit_test(ten_times_the_clients_do_not_double_the_cost_of_a_lock),
+		cmocka_unit_test(clients_take_turns_at_a_cost_that_does_not_grow),
+		cmocka_unit_test(the_turn_passes_a_silent_mount),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -4,7 +4,7 @@
 #include "engine/base/clock.h"
 #include "engine/base/env_posix.h"
 #include "engine/base/worker.h"
-#include "fs/coherence/lock_root.h"
+#include "fs/coherence/lock.h"
 #include "fs/fuse/caller.h"
 #include "fs/fuse/subdir.h"
 #include "tools/common/advice.h"

@@ -282,7 +282,7 @@ static void record_lacks(const struct process *p)
 	lack_end_period();
 }
 
-/* A short job gets time to finish under its lock (lock_user.h). */
+/* A short job gets time to finish under its lock (held_lock.h). */
 static void await_lock_users(const struct process *p)
 {
 	const struct timespec period = {.tv_nsec = LOCK_POLL_NS};
