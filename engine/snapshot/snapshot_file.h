@@ -54,7 +54,8 @@ enum vs_err VS_MUST_USE snapshot_file_xattr(struct keyspace *view, uint64_t id, 
 struct snapshot_visit {
 	struct bytes path, name;      /* relative to where the walk began */
 	struct snapshot_file file[2]; /* what each side has there; out: id 0 skips its entries */
-	uint64_t tag; /* in: that of the directory; out: for the entries below this one */
+	uint64_t tag;      /* in: that of the directory; out: for the entries below this one */
+	bool is_hidden[2]; /* that side has the name, but does not show its file */
 };
 
 struct snapshot_changes;
@@ -64,14 +65,22 @@ struct snapshot_walk {
 	uint64_t dir[2]; /* 0: that side is empty, and needs no view */
 	uint64_t tag;
 	enum vs_err (*visit)(void *arg, struct snapshot_visit *v);
+	/* If set, it follows the entries of each visited directory of side 0. */
+	enum vs_err (*leave)(void *arg, uint64_t parent, struct bytes name, uint64_t dir);
 	void *arg;
 	const struct vs_progress *progress; /* may be NULL */
 	/* If set, only these names are visited in a directory that is the same on both sides. */
 	const struct snapshot_changes *changes;
+	struct bytes only;  /* a path; if set, nothing beside it and its parents is visited */
+	bool visits_hidden; /* also the names for which neither side shows a file */
 };
 
 /* Visit each path of two trees in name order, a directory before its entries.  VS_ERR_INTR. */
 enum vs_err VS_MUST_USE snapshot_walk(const struct snapshot_walk *w);
+
+/* Set *differ if two files differ in their extended attributes or their extents. */
+enum vs_err VS_MUST_USE snapshot_compare_keys(struct keyspace *const view[2],
+					      const struct snapshot_file f[2], bool *differ);
 
 enum snapshot_change { SNAPSHOT_ADDED, SNAPSHOT_CHANGED, SNAPSHOT_REMOVED };
 typedef enum vs_err (*snapshot_change_fn)(void *arg, enum snapshot_change change, struct bytes path,

@@ -18,6 +18,7 @@ struct level {
 	uint64_t dir[2], tag;
 	size_t name_off, name_len; /* of the entry visited last, in the path */
 	struct lookahead next[2];
+	struct bytes only; /* what is left of the walk's */
 };
 
 struct walker {
@@ -51,6 +52,17 @@ static enum vs_err descend(struct walker *k, struct level level)
 	return VS_OK;
 }
 
+static enum vs_err ascend(struct walker *k)
+{
+	const uint64_t dir = k->levels[--k->depth].dir[0];
+	const struct level *l = k->depth ? &k->levels[k->depth - 1] : NULL;
+
+	return l && dir && k->w->leave
+		       ? k->w->leave(k->w->arg, l->dir[0],
+				     bytes_of(k->path + l->name_off, l->name_len), dir)
+		       : VS_OK;
+}
+
 /* As keyspace_first, for the entries that may have changed. */
 static enum vs_err first_changed(struct keyspace *view, const struct snapshot_changes *changes,
 				 const struct key *prefix, struct key *first, struct key_pair *out)
@@ -68,11 +80,26 @@ static enum vs_err first_changed(struct keyspace *view, const struct snapshot_ch
 	}
 }
 
+/* As keyspace_first, for a directory of which one name is visited. */
+static enum vs_err first_if_named(struct keyspace *view, uint64_t dir, struct bytes name,
+				  const struct key *first, struct key_pair *out)
+{
+	struct key k;
+	enum vs_err err = VS_ERR_END;
+
+	key_u64_name(&k, KEY_ENTRY, dir, name);
+	if (bytes_cmp(key_bytes(&k), key_bytes(first)) >= 0)
+		err = keyspace_find(view, &k, out);
+	return err == VS_ERR_NOENT ? VS_ERR_END : err;
+}
+
 static enum vs_err look_ahead(struct walker *k, struct level *l, int side)
 {
 	struct object_entry entry = {0};
 	struct key_pair pair;
 	struct key prefix, first;
+	struct bytes rest = l->only;
+	const struct bytes only = object_path_next(&rest);
 	enum vs_err err;
 
 	key_u64(&prefix, KEY_ENTRY, l->dir[side]);
@@ -80,6 +107,8 @@ static enum vs_err look_ahead(struct walker *k, struct level *l, int side)
 	key_advance(&first);
 	if (!l->dir[side])
 		err = VS_ERR_END;
+	else if (only.len)
+		err = first_if_named(k->w->view[side], l->dir[side], only, &first, &pair);
 	else if (k->w->changes && l->dir[0] == l->dir[1])
 		err = first_changed(k->w->view[side], k->w->changes, &prefix, &first, &pair);
 	else
@@ -127,6 +156,7 @@ static enum vs_err next_name(struct walker *k, struct level *l)
 	v->tag = l->tag;
 	for (int side = 0; side < 2; side++) {
 		v->file[side].id = 0;
+		v->is_hidden[side] = false;
 		if (bytes_cmp(name[side], v->name) != 0)
 			continue;
 		l->next[side].valid = false;
@@ -135,6 +165,7 @@ static enum vs_err next_name(struct walker *k, struct level *l)
 			return err;
 		if (closes_cycle(k, side, &v->file[side]))
 			v->file[side].id = 0;
+		v->is_hidden[side] = !v->file[side].id;
 	}
 	return VS_OK;
 }
@@ -144,11 +175,21 @@ static uint64_t dir_of(const struct snapshot_file *f)
 	return f->id && S_ISDIR(f->o.mode) ? f->id : 0;
 }
 
+static struct bytes without_first_name(struct bytes path)
+{
+	(void)object_path_next(&path);
+	return path;
+}
+
 enum vs_err snapshot_walk(const struct snapshot_walk *w)
 {
 	struct walker k = {.w = w};
 	const struct snapshot_file *f = k.visit.file;
-	enum vs_err err = descend(&k, (struct level){.dir = {w->dir[0], w->dir[1]}, .tag = w->tag});
+	const bool *is_hidden = k.visit.is_hidden;
+	enum vs_err err =
+		descend(&k, (struct level){.dir = {w->dir[0], w->dir[1]},
+					   .tag = w->tag,
+					   .only = w->only.len ? w->only : bytes_text("")});
 
 	for (uint64_t n = 1; !err && k.depth; n++) {
 		if (w->progress && n % PROGRESS_VISITS == 0 &&
@@ -157,16 +198,18 @@ enum vs_err snapshot_walk(const struct snapshot_walk *w)
 		else
 			err = next_name(&k, &k.levels[k.depth - 1]);
 		if (err == VS_ERR_END) {
-			k.depth--;
-			err = VS_OK;
+			err = ascend(&k);
 			continue;
 		}
-		if (!err && (f[0].id || f[1].id))
+		if (!err &&
+		    (f[0].id || f[1].id || (w->visits_hidden && (is_hidden[0] || is_hidden[1]))))
 			err = w->visit(w->arg, &k.visit);
 		if (!err && (dir_of(&f[0]) || dir_of(&f[1])))
 			err = descend(&k, (struct level){.dir = {dir_of(&f[0]), dir_of(&f[1])},
 							 .tag = k.visit.tag,
-							 .name_off = k.visit.path.len + 1});
+							 .name_off = k.visit.path.len + 1,
+							 .only = without_first_name(
+								 k.levels[k.depth - 1].only)});
 	}
 	free(k.levels);
 	free(k.path);
@@ -192,7 +235,7 @@ static bool hash_pair(void *arg, struct bytes key, struct bytes value)
 }
 
 /* Set *differ if the keys of a kind under two ids differ. */
-static enum vs_err compare_keys(const struct diff *d, enum key_kind kind, uint64_t from,
+static enum vs_err compare_keys(struct keyspace *const view[2], enum key_kind kind, uint64_t from,
 				uint64_t to, bool *differ)
 {
 	uint64_t hash[2] = {0, 0};
@@ -201,17 +244,24 @@ static enum vs_err compare_keys(const struct diff *d, enum key_kind kind, uint64
 
 	for (int side = 0; side < 2 && !err && !*differ; side++) {
 		key_u64(&prefix, kind, side ? to : from);
-		err = keyspace_scan(d->view[side], &prefix, &prefix, hash_pair, &hash[side]);
+		err = keyspace_scan(view[side], &prefix, &prefix, hash_pair, &hash[side]);
 	}
 	*differ |= hash[0] != hash[1];
 	return err;
+}
+
+enum vs_err snapshot_compare_keys(struct keyspace *const view[2], const struct snapshot_file f[2],
+				  bool *differ)
+{
+	const enum vs_err err = compare_keys(view, KEY_XATTR, f[0].id, f[1].id, differ);
+
+	return err ? err : compare_keys(view, KEY_EXTENT, f[0].o.content, f[1].o.content, differ);
 }
 
 static enum vs_err compare_files(const struct diff *d, const struct snapshot_file f[2],
 				 bool *differ)
 {
 	const struct object *a = &f[0].o, *b = &f[1].o;
-	enum vs_err err;
 
 	*differ = a->mode != b->mode || a->uid != b->uid || a->gid != b->gid ||
 		  ((a->flags ^ b->flags) & OBJECT_USER_FLAGS);
@@ -221,8 +271,7 @@ static enum vs_err compare_files(const struct diff *d, const struct snapshot_fil
 	/* Defragmentation changes extents but leaves ctime alone. */
 	if (f[0].id == f[1].id && a->ctime_ns == b->ctime_ns)
 		return VS_OK;
-	err = compare_keys(d, KEY_XATTR, f[0].id, f[1].id, differ);
-	return err ? err : compare_keys(d, KEY_EXTENT, a->content, b->content, differ);
+	return snapshot_compare_keys(d->view, f, differ);
 }
 
 static enum vs_err diff_path(void *arg, struct snapshot_visit *v)

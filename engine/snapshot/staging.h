@@ -8,6 +8,9 @@
  * finished from it (restore_record.h).  Before that, the directory of /.recovered that its record
  * names in rdev, if any, must be sealed (restore.h).
  *
+ * A copy need not have all.  A *marked* directory has only the names that are to change, and a
+ * marked FIFO stands for a name that is to go.  Neither ever becomes a live file.
+ *
  * Thread rule: one thread per object.
  */
 #ifndef VS_ENGINE_STAGING_H
@@ -25,6 +28,7 @@ struct staging {
 	bool omits_versioned; /* likewise, without the buckets that are versioned now or were then
 			       */
 	const struct vs_progress *progress; /* may be NULL */
+	uint64_t total_files;               /* for that; 0: unknown */
 	/* Set the fields above and zero the rest. */
 	uint64_t top; /* the hidden directory, which holds the next two */
 	uint64_t copies, links;
@@ -55,12 +59,28 @@ enum vs_err VS_MUST_USE staging_check_unversioned(const struct staging *g, struc
 bool staging_omits(const struct staging *g, struct snapshot_visit *v);
 /* Copy everything below directory `from` of the snapshot into `to`. */
 enum vs_err VS_MUST_USE staging_copy_entries(struct staging *g, uint64_t from, uint64_t to);
-/* Write what is still queued.  Calling it again shows that the directory is still in use. */
+/* Put a marked FIFO into dir. */
+enum vs_err VS_MUST_USE staging_add_removal(struct staging *g, uint64_t dir, struct bytes name);
+/* Call `progress`.  False: it interrupts. */
+bool staging_step(const struct staging *g);
+/* Write what is still queued. */
 enum vs_err VS_MUST_USE staging_finish(struct staging *g);
+/* Show that the directory is still in use; cheap.  It does not call `progress`. */
+enum vs_err VS_MUST_USE staging_renew(struct staging *g);
 /* Add to t the condition that the directory is still ours. */
 void staging_txn_check(const struct staging *g, struct txn *t);
 
 /* --- moving entries, for the transaction that puts the copy in place --- */
+
+enum vs_err VS_MUST_USE staging_is_marked(struct keyspace *live, uint64_t id, bool *out);
+/* Add the marking of a directory that exists and is not marked. */
+void staging_txn_mark(struct txn *t, uint64_t dir);
+/* Add the deletion of a marked FIFO. */
+void staging_txn_drop_removal(struct txn *t, uint64_t dir, struct bytes name,
+			      const struct object_entry *e);
+
+/* Set a time of an existing record, whatever other transactions have made of it. */
+void staging_txn_set_time(struct txn *t, uint64_t id, enum object_field field, int64_t time_ns);
 
 struct staging_move {
 	uint64_t from, to;     /* directories */

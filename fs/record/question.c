@@ -4,6 +4,7 @@
 #include "fs/coherence/coherence_int.h"
 #include "fs/coherence/deadlock.h"
 #include "fs/coherence/lock.h"
+#include "fs/coherence/open_files.h"
 #include "fs/coherence/rollcall.h"
 #include "fs/record/delegation.h"
 #include "fs/record/record.h"
@@ -39,7 +40,7 @@ static bool is_known(uint8_t kind)
 {
 	return (kind >= QUESTION_FCNTL && kind <= QUESTION_BUSY) || kind == QUESTION_YIELD ||
 	       (kind >= QUESTION_FLUSH && kind <= QUESTION_DISOWN) ||
-	       (kind >= QUESTION_RECALL && kind <= QUESTION_USES);
+	       (kind >= QUESTION_RECALL && kind <= QUESTION_OPEN);
 }
 
 /* --- answering --- */
@@ -101,6 +102,8 @@ uint8_t question_answer(void *arg, struct bytes question)
 		return 0;
 	if (q.kind == QUESTION_FCNTL || q.kind == QUESTION_FLOCK)
 		return (uint8_t)lock_fate(arg, &q);
+	if (q.kind == QUESTION_OPEN)
+		return open_files_answer(arg, &q);
 	if (q.kind == QUESTION_RECALL)
 		delegation_answer(arg, q.id);
 	else if (q.kind == QUESTION_PROBE)

@@ -27,6 +27,7 @@ enum question_kind {
 	QUESTION_HOLDS,
 	QUESTION_PROBE,       /* what does that owner wait for? (deadlock.h) */
 	QUESTION_USES,        /* does that mount use the volume? (rollcall.h) */
+	QUESTION_OPEN,        /* from level 6 on: which files does it have open? (open_files.h) */
 	QUESTION_PLACES = 48, /* from level 6 on, and in the format of lock_queue.h */
 };
 

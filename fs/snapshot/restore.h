@@ -7,6 +7,9 @@
  * moves to /.recovered/TIME/PATH and is sealed, so that a program which still uses it gets an error
  * when it writes.
  *
+ * Of a large tree, only what differs is copied (engine/snapshot/staging_delta.h).  An equal file
+ * counts as restored when it has been compared.
+ *
  * A file never leaves its volume, so what is replaced in a volume goes to that one's .recovered.  A
  * restore of the root is one of all that is in no volume, and then one for each volume that the
  * snapshot has a directory for.  It neither creates nor deletes a volume.
@@ -25,7 +28,7 @@
 
 struct restore_result {
 	uint64_t files, bytes;
-	uint64_t replaced_files; /* counted before the restore */
+	uint64_t replaced_files; /* counted before the exchange */
 	uint64_t versioned;      /* buckets that a restore of the root has left out */
 	bool replaced;           /* something had the name */
 	bool partial;            /* set on errors, too: only some entries are restored */
@@ -66,13 +69,6 @@ struct restore_copy {
 enum vs_err VS_MUST_USE vfs_replace(struct fs *fs, struct bytes path,
 				    const struct restore_copy *written,
 				    const struct vs_progress *progress, struct restore_result *out);
-
-/*
- * Seal all that is below dir, which is in /.recovered, and take away what gives privileges:
- * set-id bits, capabilities and devices (restore_seal.c).  VS_ERR_INTR; _BUSY: it keeps changing.
- */
-enum vs_err VS_MUST_USE vfs_restore_seal(struct fs *fs, uint64_t dir,
-					 const struct vs_progress *progress);
 
 /* Finish interrupted restores, and remove what they left (restore_resume.c).  Their errors. */
 enum vs_err VS_MUST_USE vfs_restore_sweep(struct fs *fs, const struct vs_progress *progress);

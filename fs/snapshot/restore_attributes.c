@@ -14,9 +14,7 @@ struct pair {
 	bool lacks_settings;   /* the copy was written through a mount, which takes none */
 	struct object_raw raw; /* of the live one */
 	struct object live, copy;
-	/* The extended attribute that next_difference has found; len 0: that side lacks it. */
-	struct key name;
-	struct key_pair xattr[2];
+	struct key_pair xattr[2]; /* from load_xattr; len 0: that side lacks it */
 };
 
 static enum vs_err VS_MUST_USE load(struct pair *p)
@@ -28,63 +26,30 @@ static enum vs_err VS_MUST_USE load(struct pair *p)
 	return object_get(p->fs->keys, p->id[0], &p->raw, &p->live);
 }
 
-static struct bytes name_of(const struct key_pair *xattr)
+static enum vs_err VS_MUST_USE load_xattr(struct pair *p, struct bytes name, bool *differ)
 {
-	return key_name(key_bytes(&xattr->key));
-}
+	for (int side = 0; side < 2; side++) {
+		struct key k;
+		enum vs_err err;
 
-static bool is_named(const struct pair *p, const char *name)
-{
-	return !bytes_cmp(key_bytes(&p->name), bytes_text(name));
-}
-
-/* A restore must not bring back what was revoked, lift a block, or let objects expire. */
-static bool stays_live(const struct pair *p)
-{
-	return is_named(p, VFS_XATTR_POLICY) || is_named(p, VFS_XATTR_PUBLIC) ||
-	       is_named(p, VFS_XATTR_MARK) || is_named(p, VFS_XATTR_ACCESS_BLOCK) ||
-	       is_named(p, VFS_XATTR_LIFECYCLE) || is_named(p, VERSIONING_XATTR) ||
-	       (p->lacks_settings && bytes_starts(key_bytes(&p->name), bytes_text(SETTINGS)));
-}
-
-/* Advance p->name to the next extended attribute in which they differ.  VS_ERR_END. */
-static enum vs_err VS_MUST_USE next_difference(struct pair *p)
-{
-	struct key_pair *x = p->xattr;
-
-	do {
-		int order;
-
-		for (int side = 0; side < 2; side++) {
-			struct key prefix, first;
-			enum vs_err err;
-
-			key_u64(&prefix, KEY_XATTR, p->id[side]);
-			key_u64_name(&first, KEY_XATTR, p->id[side], key_bytes(&p->name));
-			key_advance(&first);
-			err = keyspace_first(p->fs->keys, &prefix, &first, &x[side]);
-			if (err && err != VS_ERR_END)
-				return err;
-			x[side].len = err ? 0 : x[side].len;
-		}
-		if (!x[0].len && !x[1].len)
-			return VS_ERR_END;
-		order = !x[0].len ? 1 : !x[1].len ? -1 : bytes_cmp(name_of(&x[0]), name_of(&x[1]));
-		key_set(&p->name, name_of(&x[order > 0]));
-		if (order)
-			x[order < 0].len = 0;
-	} while (stays_live(p) || !bytes_cmp(pair_value(&x[0]), pair_value(&x[1])));
+		key_u64_name(&k, KEY_XATTR, p->id[side], name);
+		err = keyspace_find(p->fs->keys, &k, &p->xattr[side]);
+		if (err == VS_ERR_NOENT)
+			p->xattr[side].len = 0;
+		else if (err)
+			return err;
+	}
+	*differ = bytes_cmp(pair_value(&p->xattr[0]), pair_value(&p->xattr[1])) != 0;
 	return VS_OK;
 }
 
-static enum vs_err VS_MUST_USE compare_acls(struct pair *p, bool *differ)
+/* A restore must not bring back what was revoked, lift a block, or let objects expire. */
+static bool stays_live(const struct pair *p, struct bytes key)
 {
-	enum vs_err err;
-
-	*differ = false;
-	for (p->name.len = 0; !(err = next_difference(p));)
-		*differ |= is_named(p, ACL_ACCESS);
-	return err == VS_ERR_END ? VS_OK : err;
+	return key_makes_public(key) || key_is_xattr(key, VFS_XATTR_MARK) ||
+	       key_is_xattr(key, VFS_XATTR_ACCESS_BLOCK) ||
+	       key_is_xattr(key, VFS_XATTR_LIFECYCLE) || key_is_xattr(key, VERSIONING_XATTR) ||
+	       (p->lacks_settings && bytes_starts(key_name(key), bytes_text(SETTINGS)));
 }
 
 static bool has_same_access(const struct pair *p)
@@ -99,65 +64,45 @@ static void txn_put_live(struct pair *p, struct txn *t)
 	record_txn_put(t, p->id[0], &p->live, &p->raw);
 }
 
-static enum vs_err VS_MUST_USE txn_narrow(struct pair *p, struct txn *t)
+enum vs_err restore_txn_narrow(struct fs *fs, struct txn *t, uint64_t live, uint64_t copy)
 {
+	struct pair p = {.fs = fs, .id = {live, copy}};
 	bool acls_differ = false;
-	enum vs_err err = load(p);
-	uint32_t allowed = p->copy.mode;
+	enum vs_err err = load(&p);
+	uint32_t allowed = p.copy.mode;
 
 	if (!err)
-		err = compare_acls(p, &acls_differ);
-	if (err || (!acls_differ && has_same_access(p)))
+		err = load_xattr(&p, bytes_text(ACL_ACCESS), &acls_differ);
+	if (err || (!acls_differ && has_same_access(&p)))
 		return err;
 	/* Without bits for the group, the kernel ignores an ACL. */
-	if (acls_differ || (p->live.flags & OBJECT_HAS_ACL) || p->live.gid != p->copy.gid)
+	if (acls_differ || (p.live.flags & OBJECT_HAS_ACL) || p.live.gid != p.copy.gid)
 		allowed &= S_IRWXU;
-	if (p->live.uid != p->copy.uid)
+	if (p.live.uid != p.copy.uid)
 		allowed = 0;
-	if (p->live.mode & PERMISSIONS & ~allowed) {
-		p->live.mode &= ~PERMISSIONS | allowed;
-		txn_put_live(p, t);
+	if (p.live.mode & PERMISSIONS & ~allowed) {
+		p.live.mode &= ~PERMISSIONS | allowed;
+		txn_put_live(&p, t);
 	}
 	return VS_OK;
 }
 
-enum vs_err restore_narrow_access(struct fs *fs, uint64_t live, uint64_t copy)
+/* key: that of the attribute on either side. */
+static enum vs_err VS_MUST_USE txn_copy_xattr(struct pair *p, struct txn *t, struct bytes key)
 {
-	struct pair p = {.fs = fs, .id = {live, copy}};
-	struct update u;
-	enum vs_err err;
-
-	update_begin(&u, fs, NULL, NULL);
-	do
-		err = txn_narrow(&p, &u.txn);
-	while (update_again(&u, &err));
-	vfs_changed(fs, live, bytes_of("", 0), 0);
-	return err == VS_ERR_NOENT ? VS_ERR_COND : err;
-}
-
-enum vs_err restore_would_narrow(struct fs *fs, uint64_t live, uint64_t copy, bool *out)
-{
-	struct pair p = {.fs = fs, .id = {live, copy}};
-	struct txn t;
-	enum vs_err err;
-
-	txn_init(&t);
-	err = txn_narrow(&p, &t);
-	*out = !txn_is_empty(&t);
-	txn_fini(&t);
-	return err == VS_ERR_NOENT ? VS_ERR_COND : err;
-}
-
-/* Add the change of the attribute that next_difference has found. */
-static void txn_copy_xattr(struct pair *p, struct txn *t)
-{
-	const uint32_t flag = is_named(p, ACL_ACCESS)    ? OBJECT_HAS_ACL
-			      : is_named(p, ACL_DEFAULT) ? OBJECT_HAS_DEFACL
-							 : 0;
+	const uint32_t flag = key_is_xattr(key, ACL_ACCESS)    ? OBJECT_HAS_ACL
+			      : key_is_xattr(key, ACL_DEFAULT) ? OBJECT_HAS_DEFACL
+							       : 0;
 	struct chunk_id chunk;
 	struct key k, ref;
+	bool differ = false;
+	enum vs_err err = load(p);
 
-	key_u64_name(&k, KEY_XATTR, p->id[0], key_bytes(&p->name));
+	if (!err)
+		err = load_xattr(p, key_name(key), &differ);
+	if (err || !differ)
+		return err;
+	key_u64_name(&k, KEY_XATTR, p->id[0], key_name(key));
 	for (int side = 1; side >= 0; side--) {
 		if (!key_references(key_bytes(&k), pair_value(&p->xattr[side]), &chunk))
 			continue;
@@ -169,32 +114,35 @@ static void txn_copy_xattr(struct pair *p, struct txn *t)
 	else
 		txn_del(t, &k);
 	p->live.flags = (p->live.flags & ~flag) | (p->copy.flags & flag) | OBJECT_HAS_XATTR;
+	txn_put_live(p, t);
+	return VS_OK;
 }
 
-/* One extended attribute after `after`, or at last the fields of the record. */
-static enum vs_err VS_MUST_USE txn_step(struct pair *p, struct txn *t, const struct key *after,
-					bool *is_last)
+static enum vs_err copy_xattr(void *arg, struct bytes key, struct bytes value)
 {
-	enum vs_err err = load(p);
+	struct pair *p = arg;
+	struct update u;
+	enum vs_err err;
 
-	p->name = *after;
-	if (!err)
-		err = next_difference(p);
-	*is_last = err == VS_ERR_END;
-	if (err && !*is_last)
+	(void)value;
+	update_begin(&u, p->fs, NULL, NULL);
+	do
+		err = stays_live(p, key) ? VS_OK : txn_copy_xattr(p, &u.txn, key);
+	while (update_again(&u, &err));
+	return err;
+}
+
+static enum vs_err VS_MUST_USE txn_copy_fields(struct pair *p, struct txn *t)
+{
+	const enum vs_err err = load(p);
+	const uint32_t flags = (p->live.flags ^ p->copy.flags) & OBJECT_USER_FLAGS;
+
+	if (err || (has_same_access(p) && !flags))
 		return err;
-	if (*is_last && has_same_access(p) &&
-	    !((p->live.flags ^ p->copy.flags) & OBJECT_USER_FLAGS))
-		return VS_OK;
-	if (*is_last) {
-		p->live.mode = p->copy.mode;
-		p->live.uid = p->copy.uid;
-		p->live.gid = p->copy.gid;
-		p->live.flags = (p->live.flags & ~(uint32_t)OBJECT_USER_FLAGS) |
-				(p->copy.flags & OBJECT_USER_FLAGS);
-	} else {
-		txn_copy_xattr(p, t);
-	}
+	p->live.mode = p->copy.mode;
+	p->live.uid = p->copy.uid;
+	p->live.gid = p->copy.gid;
+	p->live.flags ^= flags;
 	txn_put_live(p, t);
 	return VS_OK;
 }
@@ -202,15 +150,15 @@ static enum vs_err VS_MUST_USE txn_step(struct pair *p, struct txn *t, const str
 enum vs_err restore_attributes(const struct restore *r, uint64_t live, uint64_t copy)
 {
 	struct pair p = {.fs = r->fs, .id = {live, copy}, .lacks_settings = r->lacks_settings};
-	enum vs_err err = VS_OK;
+	enum vs_err err = keyspace_walk_id(r->fs->keys, KEY_XATTR, live, copy_xattr, &p);
+	struct update u;
 
-	for (bool is_last = false; !err && !is_last;) {
-		const struct key after = p.name;
-		struct update u;
-
+	if (!err)
+		err = keyspace_walk_id(r->fs->keys, KEY_XATTR, copy, copy_xattr, &p);
+	if (!err) {
 		update_begin(&u, r->fs, NULL, NULL);
 		do
-			err = txn_step(&p, &u.txn, &after, &is_last);
+			err = txn_copy_fields(&p, &u.txn);
 		while (update_again(&u, &err));
 	}
 	/* A program has removed the directory since. */

@@ -1,11 +1,14 @@
 /*
  * Putting the copy of a restore in place.
  *
- * The live tree and the copy are walked together, in name order.  Where both have a directory, the
- * walk descends.  Any other live entry moves to /.recovered, and that of the copy takes its place.
- * A transaction takes as many steps as fit, and records how far the walk has come.  A resumed walk
- * begins again, and up to that position only gives the directories their attributes.
+ * The walk first clears a directory: the live entries that the copy lacks move to /.recovered, and
+ * the copy's directory gets marked (staging.h).  It then takes the entries of the copy in name
+ * order.  Where both sides have a directory, it descends.  Any other entry takes the place of the
+ * live one, which moves to /.recovered too.  A transaction takes as many steps as fit.
+ *
+ * So the copy holds what is left to do, and a resumed walk simply begins again.
  */
+#include "engine/base/array.h"
 #include "engine/object/object_versions.h"
 #include "fs/ops/ops.h"
 #include "fs/snapshot/restore_int.h"
@@ -15,8 +18,6 @@
 
 #define STEPS_MAX 1024u  /* more than any transaction holds */
 #define STRICT_ROUNDS 4u /* attempts that fail if a directory has changed at all */
-#define RENEW_MS 2000u
-#define DEPTH_MAX (1u << 20) /* a confined client can make a cycle of parents */
 
 struct entry_name {
 	uint16_t len;
@@ -34,8 +35,7 @@ struct level {
 struct position {
 	size_t depth;
 	struct entry_name last;
-	bool is_complete;
-	bool is_behind; /* the position of the record that is resumed */
+	bool is_clearing, is_complete;
 };
 
 struct exchange {
@@ -49,7 +49,6 @@ struct exchange {
 	struct position next;
 	struct staging_move out, in; /* in levels[next.depth] */
 	uint32_t steps, steps_max, rounds;
-	uint64_t renewed_ms; /* the mark of the staging directory */
 	bool replaces;
 	uint32_t finished_count;
 	struct {
@@ -69,89 +68,42 @@ static void name_set(struct entry_name *name, struct bytes text)
 	name->len = (uint16_t)text.len;
 }
 
-/* --- the record --- */
-
-static bool may_record(const struct restore *r)
+/* t begins with staging_txn_check.  is_all: it leaves nothing for after a crash. */
+static enum vs_err VS_MUST_USE propose(struct restore *r, struct txn *t, bool is_all)
 {
-	return replica_feature_level(r->fs->replica) >= RESTORE_RECORD_LEVEL;
-}
-
-/* These come first in a transaction, so that propose can tell them from other conditions. */
-static void txn_check_holder(const struct restore *r, struct txn *t)
-{
-	staging_txn_check(&r->staging, t);
-	if (r->whole)
-		staging_txn_check(r->whole->staging, t);
-}
-
-static void txn_record(const struct exchange *x, struct txn *t, const struct position *at)
-{
-	const struct restore *r = x->r;
-
-	restore_record_txn_put(t,
-			       &(struct restore_record){
-				       .top = r->staging.top,
-				       .volume = r->staging.volume,
-				       .dir = r->dir,
-				       .copies = r->staging.copies,
-				       .flags = (r->staging.omits_volumes ? RESTORE_OMITS_VOLUMES
-									  : 0) |
-						(r->lacks_settings ? RESTORE_LACKS_SETTINGS : 0),
-				       .above = r->above,
-				       .rest = r->rest,
-				       .position = at->is_complete ? 0 : x->levels[at->depth].copy,
-				       .last = name_bytes(&at->last)});
-}
-
-/* With the part's first change, the whole moves on to the next one.  at may be NULL. */
-static enum vs_err VS_MUST_USE propose(struct exchange *x, struct txn *t, const struct position *at)
-{
+	const bool records = !is_all && !r->is_recorded && restore_may_record(r->fs);
 	struct txn_result outcome = {.failed_item = UINT32_MAX};
-	struct restore *r = x->r;
 	enum vs_err err;
 
-	if (at)
-		txn_record(x, t, at);
-	if (r->whole)
-		restore_record_txn_put(t, &(struct restore_record){.top = r->whole->staging->top,
-								   .snapshot = r->whole->snapshot,
-								   .volume = r->staging.volume});
-	err = txn_is_empty(t) ? VS_OK : keyspace_propose(x->keys, t, &outcome);
-	if (err)
-		return err == VS_ERR_COND && outcome.failed_item <= (r->whole ? 1u : 0u)
-			       ? VS_ERR_STALE
-			       : err;
-	r->is_recorded |= at != NULL;
-	if (r->whole)
-		r->whole->is_recorded = true;
-	return VS_OK;
+	if (records)
+		restore_record_txn_put(t,
+				       &(struct restore_record){.top = r->staging.top,
+								.volume = r->staging.volume,
+								.dir = r->dir,
+								.copies = r->staging.copies,
+								.lacks_settings = r->lacks_settings,
+								.above = r->above,
+								.rest = r->rest});
+	if (restore_may_record(r->fs))
+		restore_record_txn_note_change(t);
+	err = txn_is_empty(t) ? VS_OK : keyspace_propose(r->fs->keys, t, &outcome);
+	r->is_recorded |= records && !err;
+	return err == VS_ERR_COND && !outcome.failed_item ? VS_ERR_STALE : err;
 }
 
-/* After a crash, nothing else would give the directory its permissions back. */
-static enum vs_err VS_MUST_USE record_before_narrowing(struct exchange *x, uint64_t live,
-						       uint64_t copy)
+/* For as long as the directory has entries of both versions. */
+static enum vs_err VS_MUST_USE narrow_access(struct restore *r, uint64_t live, uint64_t copy)
 {
-	bool narrows = false;
 	struct txn t;
-	enum vs_err err = x->r->is_recorded || !may_record(x->r)
-				  ? VS_OK
-				  : restore_would_narrow(x->r->fs, live, copy, &narrows);
+	enum vs_err err;
 
-	if (err || !narrows)
-		return err;
 	txn_init(&t);
-	txn_check_holder(x->r, &t);
-	err = propose(x, &t, &x->done);
+	staging_txn_check(&r->staging, &t);
+	err = restore_txn_narrow(r->fs, &t, live, copy);
+	if (!err && !txn_is_empty(&t) && !(err = propose(r, &t, false)))
+		vfs_changed(r->fs, live, bytes_of("", 0), 0);
 	txn_fini(&t);
-	return err;
-}
-
-void restore_renew_whole(struct fs *fs, struct restore_whole *w)
-{
-	if (!w || fs_now_ms(fs) - w->renewed_ms < RENEW_MS)
-		return;
-	w->renewed_ms = fs_now_ms(fs);
-	(void)!staging_finish(w->staging); /* the next exchange finds out */
+	return err == VS_ERR_NOENT ? VS_ERR_COND : err;
 }
 
 /* --- directories of /.recovered --- */
@@ -243,13 +195,12 @@ static enum vs_err VS_MUST_USE keep_replaced(struct exchange *x, struct bytes na
 	if (!object_lookup(x->keys, x->out.to, name, &e))
 		return give_up_mirrors(x);
 	err = staging_txn_move(x->keys, &x->txn, &x->out, name);
-	if (!err)
-		err = restore_txn_seal_file(x->r->fs, &x->txn, id);
-	return err == VS_ERR_NOENT ? VS_ERR_COND : err;
+	return err ? err : restore_txn_seal_file(x->r->fs, &x->txn, id);
 }
 
-/* live: the object that has the name, or 0. */
-static enum vs_err VS_MUST_USE exchange_entry(struct exchange *x, struct bytes name, uint64_t live)
+/* Either side may have no object. */
+static enum vs_err VS_MUST_USE exchange_entry(struct exchange *x, struct bytes name, uint64_t live,
+					      const struct object_entry *copy, bool is_removal)
 {
 	enum vs_err err = live ? keep_replaced(x, name, live) : VS_OK;
 	struct key k;
@@ -257,9 +208,11 @@ static enum vs_err VS_MUST_USE exchange_entry(struct exchange *x, struct bytes n
 	key_u64_name(&k, KEY_ENTRY, x->in.to, name);
 	if (!live)
 		txn_if_absent(&x->txn, &k);
-	if (!err)
+	if (is_removal)
+		staging_txn_drop_removal(&x->txn, x->in.from, name, copy);
+	else if (!err && copy->object)
 		err = staging_txn_move(x->keys, &x->txn, &x->in, name);
-	return err == VS_ERR_NOENT ? VS_OK : err;
+	return err == VS_ERR_NOENT ? VS_ERR_COND : err;
 }
 
 /* --- one directory --- */
@@ -305,71 +258,41 @@ static enum vs_err VS_MUST_USE require_unchanged(struct exchange *x, uint64_t di
 	return err == VS_ERR_NOENT ? VS_ERR_COND : err;
 }
 
-static enum vs_err VS_MUST_USE add_level(struct exchange *x)
-{
-	const size_t cap = 2 * x->levels_cap + 8;
-	struct level *more;
-
-	if (x->next.depth + 1 < x->levels_cap)
-		return VS_OK;
-	more = realloc(x->levels, cap * sizeof *more);
-	if (!more)
-		return VS_ERR_NOMEM;
-	memset(more + x->levels_cap, 0, (cap - x->levels_cap) * sizeof *more);
-	x->levels = more;
-	x->levels_cap = cap;
-	return VS_OK;
-}
-
 static enum vs_err VS_MUST_USE descend(struct exchange *x, const struct object_entry *live,
-				       uint64_t copy)
+				       uint64_t copy, bool is_marked)
 {
 	enum vs_err err = end_moves(x);
 
 	object_txn_if_entry(&x->txn, x->in.to, name_bytes(&x->next.last), live);
-	if (!err)
-		err = add_level(x);
-	if (err)
-		return err;
-	x->levels[++x->next.depth] = (struct level){live->object, copy, 0, x->next.last};
-	x->next.last.len = 0;
+	if (err || !array_reserve(x->levels, x->levels_cap, x->next.depth + 2))
+		return err ? err : VS_ERR_NOMEM;
+	x->levels[x->next.depth + 1] = (struct level){live->object, copy, 0, x->next.last};
+	x->next = (struct position){.depth = x->next.depth + 1, .is_clearing = !is_marked};
 	begin_moves(x);
 	/* First, so that /.recovered keeps the present permissions. */
 	err = make_mirrors(x);
 	if (!err)
-		err = record_before_narrowing(x, live->object, copy);
-	if (!err)
-		err = restore_narrow_access(x->r->fs, live->object, copy);
+		err = narrow_access(x->r, live->object, copy);
 	return err ? err : require_unchanged(x, live->object);
-}
-
-/* There is no operation that sets a field, so it first goes far below any time. */
-static void txn_set_time(struct txn *t, const struct key *k, uint16_t off, int64_t was_ns,
-			 int64_t time_ns)
-{
-	const int64_t low_ns = time_ns < INT64_MIN / 4 ? time_ns : INT64_MIN / 2;
-
-	txn_add(t, k, off, (int64_t)((uint64_t)low_ns - (uint64_t)was_ns));
-	txn_max(t, k, off, time_ns);
 }
 
 static enum vs_err VS_MUST_USE ascend(struct exchange *x)
 {
 	const struct level *l = &x->levels[x->next.depth];
 	struct object_raw raw;
-	struct object live, copy;
+	struct object copy;
 	struct key k;
 	enum vs_err err = end_moves(x);
 
 	if (!err)
 		err = object_get(x->keys, l->copy, &raw, &copy);
 	if (!err)
-		err = object_get(x->keys, l->live, &raw, &live);
+		err = object_get(x->keys, l->live, &raw, &(struct object){0});
 	if (err)
 		return err == VS_ERR_NOENT ? VS_ERR_NOTDIR : err;
 	key_u64(&k, KEY_OBJECT, l->live);
-	txn_set_time(&x->txn, &k, OBJECT_OFF_MTIME, live.mtime_ns, copy.mtime_ns);
-	txn_set_time(&x->txn, &k, OBJECT_OFF_ATIME, live.atime_ns, copy.atime_ns);
+	staging_txn_set_time(&x->txn, l->live, OBJECT_OFF_MTIME, copy.mtime_ns);
+	staging_txn_set_time(&x->txn, l->live, OBJECT_OFF_ATIME, copy.atime_ns);
 	txn_max(&x->txn, &k, OBJECT_OFF_CTIME, fs_now(x->r->fs));
 	/* As a rename does, this dates the directory and all that is below it. */
 	txn_max(&x->txn, &k, OBJECT_OFF_RDEV, (int64_t)keyspace_date_ns(x->keys));
@@ -384,31 +307,42 @@ static enum vs_err VS_MUST_USE ascend(struct exchange *x)
 
 /* --- the walk --- */
 
-/* The next name of the present level on either side.  VS_ERR_END. */
-static enum vs_err VS_MUST_USE find_next_name(const struct exchange *x, struct entry_name *out)
+/* Advance *name to the next entry of dir.  VS_ERR_END. */
+static enum vs_err VS_MUST_USE advance(struct keyspace *keys, uint64_t dir, struct entry_name *name)
+{
+	struct key prefix, k;
+	enum vs_err err;
+
+	key_u64(&prefix, KEY_ENTRY, dir);
+	key_u64_name(&k, KEY_ENTRY, dir, name_bytes(name));
+	key_advance(&k);
+	err = object_first_key(keys, &prefix, &k);
+	if (!err)
+		name_set(name, key_name(key_bytes(&k)));
+	return err;
+}
+
+/* The next name of the present level that has to change.  VS_ERR_END. */
+static enum vs_err VS_MUST_USE find_next_name(struct exchange *x, struct entry_name *out)
 {
 	const struct level *l = &x->levels[x->next.depth];
-	const uint64_t dirs[] = {l->live, l->copy};
 
-	if (!x->next.depth && x->r->name.len) {
-		name_set(out, x->r->name);
-		return x->next.last.len ? VS_ERR_END : VS_OK;
-	}
-	out->len = 0;
-	for (size_t i = 0; i < 2; i++) {
-		struct key prefix, k;
-		enum vs_err err;
+	*out = x->next.last;
+	while (x->next.is_clearing) {
+		enum vs_err err = advance(x->keys, l->live, out);
 
-		key_u64(&prefix, KEY_ENTRY, dirs[i]);
-		key_u64_name(&k, KEY_ENTRY, dirs[i], name_bytes(&x->next.last));
-		key_advance(&k);
-		err = object_first_key(x->keys, &prefix, &k);
+		if (!err)
+			err = object_lookup(x->keys, l->copy, name_bytes(out),
+					    &(struct object_entry){0});
 		if (err && err != VS_ERR_END)
-			return err;
-		if (!err && (!out->len || bytes_cmp(key_name(key_bytes(&k)), name_bytes(out)) < 0))
-			name_set(out, key_name(key_bytes(&k)));
+			return err == VS_ERR_NOENT ? VS_OK : err;
+		if (err) {
+			staging_txn_mark(&x->txn, l->copy);
+			x->next.is_clearing = false;
+			x->next.last.len = out->len = 0;
+		}
 	}
-	return out->len ? VS_OK : VS_ERR_END;
+	return advance(x->keys, l->copy, out);
 }
 
 static enum vs_err VS_MUST_USE look_up(const struct exchange *x, uint64_t dir, struct bytes name,
@@ -421,6 +355,11 @@ static enum vs_err VS_MUST_USE look_up(const struct exchange *x, uint64_t dir, s
 	return err == VS_ERR_NOENT ? VS_OK : err;
 }
 
+static bool is_dir(const struct object_entry *e)
+{
+	return e->type == S_IFDIR >> 12;
+}
+
 /* Whether the top entry of the copy only stands for a parent that was missing. */
 static bool is_missing_parent(const struct exchange *x)
 {
@@ -429,60 +368,35 @@ static bool is_missing_parent(const struct exchange *x)
 	return !x->next.depth && object_path_next(&rest).len && object_path_next(&rest).len;
 }
 
-/* Pass a name that is done.  If it led to the position, a program has removed that directory. */
-static enum vs_err VS_MUST_USE pass_again(struct exchange *x, const struct entry_name *name,
-					  uint64_t copy)
+/*
+ * For a name in the root, and what has it now.  Each volume has a restore of its own, and one may
+ * also have been created or deleted since.  VS_ERR_BUSY, _NOTSUP: it must stay as it is.
+ */
+static enum vs_err VS_MUST_USE check_top_name(struct exchange *x, struct bytes name, uint64_t live)
 {
-	uint64_t dir = copy ? x->r->resumed->position : 0;
-
-	for (uint32_t n = 0; dir && dir != copy && dir != x->r->staging.copies && n < DEPTH_MAX;
-	     n++) {
-		struct object_raw raw;
-		struct object o;
-		const enum vs_err err = object_get(x->keys, dir, &raw, &o);
-
-		if (err)
-			return err;
-		dir = o.parent;
-	}
-	x->next.is_behind = !copy || dir != copy;
-	x->next.last = *name;
-	return VS_OK;
-}
-
-/* name: NULL at the end of the directory. */
-static bool has_caught_up(const struct exchange *x, const struct entry_name *name)
-{
-	const struct restore_record *record = x->r->resumed;
-
-	return x->levels[x->next.depth].copy == record->position &&
-	       (!name || bytes_cmp(name_bytes(name), record->last) > 0);
-}
-
-/* For a name in the root, and what has it now.  VS_ERR_NOTSUP. */
-static enum vs_err VS_MUST_USE require_unversioned(struct exchange *x, struct bytes name,
-						   uint64_t live)
-{
-	const enum vs_err err = staging_check_unversioned(&x->r->staging, name);
+	uint64_t volume;
 	struct key k;
+	enum vs_err err = volume_of(x->keys, live, &volume);
 
+	if (!err)
+		err = staging_check_unversioned(&x->r->staging, name);
+	if (err || volume != x->r->staging.volume)
+		return err ? err : VS_ERR_BUSY;
 	key_u64_name(&k, KEY_XATTR, live, bytes_text(VERSIONING_XATTR));
-	if (!err && live)
+	if (live)
 		txn_if_absent(&x->txn, &k);
-	return err;
+	return VS_OK;
 }
 
 /* VS_ERR_END: the step belongs into the next transaction. */
 static enum vs_err VS_MUST_USE take_step(struct exchange *x, size_t *lowest_depth)
 {
 	struct object_entry live = {0}, copy = {0};
-	uint64_t volume = x->r->staging.volume;
+	struct restore *r = x->r;
 	struct entry_name name;
-	bool are_dirs;
+	bool is_marked = false;
 	enum vs_err err = find_next_name(x, &name);
 
-	if (x->next.is_behind && has_caught_up(x, err ? NULL : &name))
-		x->next.is_behind = false;
 	x->next.is_complete = err == VS_ERR_END && !x->next.depth;
 	if (err == VS_ERR_END && x->next.depth) {
 		*lowest_depth -= *lowest_depth == x->next.depth;
@@ -492,36 +406,25 @@ static enum vs_err VS_MUST_USE take_step(struct exchange *x, size_t *lowest_dept
 		err = look_up(x, x->in.to, name_bytes(&name), &live);
 	if (!err)
 		err = look_up(x, x->in.from, name_bytes(&name), &copy);
-	if (!err && x->in.to == OBJECT_ROOT)
-		err = volume_of(x->keys, live.object, &volume);
-	if (!err && x->in.to == OBJECT_ROOT)
-		err = require_unversioned(x, name_bytes(&name), live.object);
-	if (err == VS_ERR_NOTSUP && x->r->staging.omits_versioned) {
-		x->next.last = name;
-		return x->next.is_behind ? pass_again(x, &name, copy.object) : VS_OK;
-	}
+	if (!err && copy.object)
+		err = staging_is_marked(x->keys, copy.object, &is_marked);
 	if (err)
 		return err;
-	are_dirs = live.type == S_IFDIR >> 12 && copy.type == S_IFDIR >> 12;
-	if (x->next.is_behind && (!are_dirs || volume != x->r->staging.volume))
-		return pass_again(x, &name, copy.object);
-	/* Each volume has a restore of its own.  One may also have been created or deleted since.
-	 */
-	if (volume != x->r->staging.volume) {
-		x->next.last = name;
-		return x->r->staging.omits_volumes ? VS_OK : VS_ERR_BUSY;
-	}
+	if (is_dir(&live) && is_dir(&copy) && *lowest_depth < x->done.depth)
+		return VS_ERR_END; /* another attempt at this one needs the levels of x->done */
+	x->next.last = name;
+	if (!x->next.depth && r->name.len && bytes_cmp(name_bytes(&name), r->name) != 0)
+		return VS_OK;
+	if (x->in.to == OBJECT_ROOT && (err = check_top_name(x, name_bytes(&name), live.object)))
+		return !r->name.len && (err == VS_ERR_BUSY || err == VS_ERR_NOTSUP) ? VS_OK : err;
 	if (live.object && is_missing_parent(x))
 		return VS_ERR_BUSY;
-	if (!are_dirs) {
-		x->next.last = name;
-		return exchange_entry(x, name_bytes(&name), live.object);
-	}
-	/* Another attempt at this transaction needs the levels of x->done. */
-	if (*lowest_depth < x->done.depth)
-		return VS_ERR_END;
-	x->next.last = name;
-	return descend(x, &live, copy.object);
+	if (is_dir(&live) && is_dir(&copy))
+		return descend(x, &live, copy.object, is_marked);
+	if (!is_dir(&copy) || !is_marked)
+		return exchange_entry(x, name_bytes(&name), live.object, &copy, is_marked);
+	r->has_missed = true;
+	return VS_OK;
 }
 
 static enum vs_err VS_MUST_USE build(struct exchange *x)
@@ -533,7 +436,7 @@ static enum vs_err VS_MUST_USE build(struct exchange *x)
 	if (err)
 		return err == VS_ERR_NOENT ? VS_ERR_NOTDIR : err;
 	txn_reset(&x->txn);
-	txn_check_holder(x->r, &x->txn);
+	staging_txn_check(&x->r->staging, &x->txn);
 	x->next = x->done;
 	x->finished_count = 0;
 	x->replaces = false;
@@ -566,13 +469,6 @@ static enum vs_err VS_MUST_USE finish_directories(const struct exchange *x)
 	return err;
 }
 
-/* One transaction that does all needs no record, unless attributes have to follow it. */
-static bool needs_record(const struct exchange *x)
-{
-	return !x->next.is_behind && may_record(x->r) &&
-	       (x->r->is_recorded || !x->next.is_complete || x->finished_count);
-}
-
 static enum vs_err VS_MUST_USE exchange_some(struct exchange *x)
 {
 	struct restore_result *result = &x->r->result;
@@ -582,9 +478,9 @@ static enum vs_err VS_MUST_USE exchange_some(struct exchange *x)
 	do {
 		err = build(x);
 		if (!err)
-			err = propose(x, &x->txn, needs_record(x) ? &x->next : NULL);
+			err = propose(x->r, &x->txn, x->next.is_complete && !x->finished_count);
 		if (err == VS_ERR_TOOBIG && x->steps > 1) {
-			x->steps_max = x->steps / 2;
+			x->steps_max = x->steps * 3 / 4;
 			err = VS_ERR_COND;
 		}
 	} while (record_retry(&err, &x->rounds));
@@ -598,42 +494,28 @@ static enum vs_err VS_MUST_USE exchange_some(struct exchange *x)
 	return err;
 }
 
-/* Between two transactions: show that the restore is alive.  VS_ERR_INTR. */
-static enum vs_err VS_MUST_USE renew(struct exchange *x)
-{
-	struct staging *g = &x->r->staging;
-
-	if (fs_now_ms(x->r->fs) - x->renewed_ms < RENEW_MS)
-		return !g->progress || g->progress->step(g->progress->arg, g->files, 0)
-			       ? VS_OK
-			       : VS_ERR_INTR;
-	x->renewed_ms = fs_now_ms(x->r->fs);
-	return staging_finish(g);
-}
-
 enum vs_err restore_exchange(struct restore *r)
 {
 	struct exchange *x = calloc(1, sizeof *x);
-	enum vs_err err = x ? add_level(x) : VS_ERR_NOMEM;
+	bool is_marked = false;
+	enum vs_err err;
 
-	if (err) {
+	if (!x || !array_reserve(x->levels, x->levels_cap, 1)) {
 		free(x);
-		return err;
+		return VS_ERR_NOMEM;
 	}
 	x->r = r;
 	x->keys = r->fs->keys;
 	x->steps_max = STEPS_MAX;
-	x->renewed_ms = fs_now_ms(r->fs);
 	*x->levels = (struct level){.live = r->dir, .copy = r->staging.copies};
-	x->done.is_behind = r->resumed != NULL;
-	/* Its caller cannot interrupt it any more, and the copy no longer needs the snapshot. */
-	r->staging.progress = r->resumed ? r->progress : NULL;
-	r->staging.snapshot = 0;
+	r->staging.snapshot = 0; /* the copy no longer needs it */
 	txn_init(&x->txn);
-	do {
-		restore_renew_whole(r->fs, r->whole);
-		err = exchange_some(x);
-	} while (!err && !x->done.is_complete && !(err = renew(x)));
+	err = staging_is_marked(x->keys, r->staging.copies, &is_marked);
+	x->done.is_clearing = !r->name.len && !is_marked;
+	/* Only a sweep may interrupt it, because the next one goes on. */
+	while (!err && !(err = exchange_some(x)) && !x->done.is_complete)
+		err = staging_step(&r->staging) || !r->is_resumed ? staging_renew(&r->staging)
+								  : VS_ERR_INTR;
 	txn_fini(&x->txn);
 	free(x->levels);
 	free(x);

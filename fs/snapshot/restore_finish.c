@@ -18,8 +18,7 @@ enum vs_err restore_check_others(const struct restore *r, bool supersedes)
 	enum vs_err err;
 
 	while (!(err = restore_record_next(r->fs->keys, other.top, &stored, &other))) {
-		if (other.snapshot ? r->whole && other.top == r->whole->staging->top
-				   : other.volume != r->staging.volume)
+		if (other.snapshot ? other.top == r->whole : other.volume != r->staging.volume)
 			continue;
 		if (is_at_or_below(restore_record_path(&other), path))
 			err = supersedes ? restore_record_cancel(r->fs->keys, other.top) : VS_OK;
@@ -37,24 +36,35 @@ bool restore_is_refusal(enum vs_err err)
 				      err != VS_ERR_STALE && err != VS_ERR_ROFS);
 }
 
+/* Another restore may have replaced a file that was found equal. */
+static enum vs_err check_comparison(const struct restore *r)
+{
+	uint64_t last;
+	const enum vs_err err = restore_record_last_change(r->fs->keys, &last);
+
+	return !err && last != r->compared_at ? VS_ERR_CHANGED : err;
+}
+
 enum vs_err restore_finish(struct restore *r, enum vs_err err)
 {
 	struct fs *fs = r->fs;
 
-	if (!err && !r->resumed)
+	if (!err && !r->is_resumed)
 		err = restore_check_others(r, true);
+	if (!err && !r->copies_all)
+		err = check_comparison(r);
 	if (!err)
 		err = restore_exchange(r);
 	/* A caller who hears of a refusal decides what follows.  A resumed restore has none. */
 	r->result.goes_on = r->is_recorded;
-	if (r->is_recorded && (!err || (restore_is_refusal(err) && !r->resumed)))
+	if (r->is_recorded && (!err || (restore_is_refusal(err) && !r->is_resumed)))
 		r->result.goes_on = restore_record_end(&r->staging) != VS_OK && err;
 	if (!err)
 		err = replica_sync(fs->replica, replica_last_index(fs->replica));
 	/* If these fail, vfs_restore_sweep finishes them. */
 	if (!err && r->result.replaced)
-		(void)!vfs_restore_seal(fs, r->mirror, r->progress);
+		(void)!restore_seal(fs, r->mirror, r->progress);
 	if (r->staging.top && err != VS_ERR_NO_QUORUM && !(r->is_recorded && err == VS_ERR_STALE))
 		(void)!vfs_restore_discard(fs, r->staging.top, r->progress);
-	return err;
+	return !err && r->has_missed && !r->copies_all ? VS_ERR_CHANGED : err;
 }

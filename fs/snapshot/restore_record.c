@@ -3,10 +3,10 @@
 #include "engine/base/assert.h"
 
 #define PREFIX "restore/"
+#define LAST_CHANGE "restored"
 #define VERSION 1u
 
-_Static_assert(2 + 5 * 8 + 2 * 2 + KEY_NAME_MAX + RESTORE_PATH_MAX <= TREE_VALUE_MAX,
-	       "a record fits a value");
+_Static_assert(2 + 4 * 8 + 2 + RESTORE_PATH_MAX <= TREE_VALUE_MAX, "a record fits a value");
 
 void restore_record_key(struct key *k, uint64_t top)
 {
@@ -17,20 +17,18 @@ void restore_record_key(struct key *k, uint64_t top)
 
 void restore_record_txn_put(struct txn *t, const struct restore_record *r)
 {
-	const uint64_t numbers[] = {r->snapshot, r->volume, r->dir, r->copies, r->position};
-	const struct bytes texts[] = {r->last, r->above, r->rest};
+	const uint64_t numbers[] = {r->snapshot, r->volume, r->dir, r->copies};
 	uint8_t value[TREE_VALUE_MAX];
 	struct writer w = writer_of(value, sizeof value);
 	struct key k;
 
 	writer_u8(&w, VERSION);
-	writer_u8(&w, r->flags);
+	writer_u8(&w, r->lacks_settings);
 	for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
 		writer_le64(&w, numbers[i]);
 	writer_le16(&w, (uint16_t)r->above.len);
-	writer_le16(&w, (uint16_t)r->last.len);
-	for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
-		writer_bytes(&w, texts[i].p, texts[i].len);
+	writer_bytes(&w, r->above.p, r->above.len);
+	writer_bytes(&w, r->rest.p, r->rest.len);
 	vs_assert(!w.bad);
 	restore_record_key(&k, r->top);
 	txn_put(t, &k, bytes_of(value, w.len));
@@ -40,22 +38,18 @@ static enum vs_err decode(const struct key_pair *pair, struct restore_record *ou
 {
 	struct reader r = reader_of(pair_value(pair).p, pair->len);
 	const uint8_t version = reader_u8(&r);
-	uint16_t above_len, last_len;
+	uint16_t above_len;
 
 	out->top = get_be64(pair->key.b + pair->key.len - 8);
-	out->flags = reader_u8(&r);
+	out->lacks_settings = reader_u8(&r);
 	out->snapshot = reader_le64(&r);
 	out->volume = reader_le64(&r);
 	out->dir = reader_le64(&r);
 	out->copies = reader_le64(&r);
-	out->position = reader_le64(&r);
 	above_len = reader_le16(&r);
-	last_len = reader_le16(&r);
-	out->last = bytes_of(reader_take(&r, last_len), last_len);
 	out->above = bytes_of(reader_take(&r, above_len), above_len);
 	out->rest = bytes_of(r.p + r.off, r.len - r.off);
-	return r.bad || version != VERSION || last_len > KEY_NAME_MAX ||
-			       restore_record_path(out).len > RESTORE_PATH_MAX
+	return r.bad || version != VERSION || restore_record_path(out).len > RESTORE_PATH_MAX
 		       ? VS_ERR_CORRUPT_VALUE
 		       : VS_OK;
 }
@@ -119,4 +113,23 @@ enum vs_err restore_record_cancel(struct keyspace *keys, uint64_t top)
 		return err;
 	txn_init(&t);
 	return propose_deletion(keys, &t, top);
+}
+
+void restore_record_txn_note_change(struct txn *t)
+{
+	struct key k;
+
+	key_text(&k, KEY_SYSTEM, bytes_text(LAST_CHANGE));
+	txn_put_self(t, &k, bytes_of(&(uint64_t){0}, sizeof(uint64_t)), 0);
+}
+
+enum vs_err restore_record_last_change(struct keyspace *keys, uint64_t *out)
+{
+	struct key k;
+	enum vs_err err;
+
+	*out = 0;
+	key_text(&k, KEY_SYSTEM, bytes_text(LAST_CHANGE));
+	err = keyspace_get(keys, &k, out, sizeof *out, &(size_t){0});
+	return err == VS_ERR_NOENT ? VS_OK : err;
 }

@@ -1,10 +1,11 @@
 /*
  * restore_record: what another session needs to finish a restore that has begun to change the live
  * tree.  It belongs to a staging directory (staging.h), which stays for as long as it exists, and
- * only the holder of that directory changes it.
+ * only the holder of that directory changes it.  The copy itself shows what is left to do.
  *
- * ['S' "restore/" top64] -> u8 version 1, u8 flags, u64 snapshot, volume, dir, copies, position,
- *                           u16 length of `above`, u16 length of `last`, last, path
+ * ['S' "restore/" top64] -> u8 version 1, u8 lacks_settings, u64 snapshot, volume, dir, copies,
+ *                           u16 length of `above`, path
+ * ['S' "restored"] -> u64 index of the last entry in which any restore has changed names
  *
  * A restore of the root of a store with volumes has one record for the whole, whose staging
  * directory is empty, and one for the part that is being exchanged.
@@ -19,21 +20,13 @@
 #define RESTORE_RECORD_LEVEL 6u /* earlier releases would remove the staging directory */
 #define RESTORE_PATH_MAX 4200u  /* bytes */
 
-enum restore_flag {
-	RESTORE_OMITS_VOLUMES = 1, /* as in struct staging */
-	RESTORE_LACKS_SETTINGS = 2 /* a program has written the copy */
-};
-
 struct restore_record {
 	uint64_t top;
 	uint64_t snapshot; /* only of a whole, which has no other field but `volume` */
-	uint64_t volume;   /* of a whole: the last whose part has begun */
+	uint64_t volume;   /* of a whole: those with lower ids are done */
 	uint64_t dir, copies;
-	uint8_t flags;
+	bool lacks_settings;      /* a program has written the copy */
 	struct bytes above, rest; /* the path of dir, and what follows it */
-	/* The exchange has passed the name `last` in this directory of the copy.  0: all names. */
-	uint64_t position;
-	struct bytes last;
 };
 
 void restore_record_key(struct key *k, uint64_t top);
@@ -48,5 +41,9 @@ struct bytes restore_record_path(const struct restore_record *r);
 enum vs_err VS_MUST_USE restore_record_end(const struct staging *g);
 /* Delete it whoever holds it, and release its directory. */
 enum vs_err VS_MUST_USE restore_record_cancel(struct keyspace *keys, uint64_t top);
+
+void restore_record_txn_note_change(struct txn *t);
+/* *out differs after each such transaction. */
+enum vs_err VS_MUST_USE restore_record_last_change(struct keyspace *keys, uint64_t *out);
 
 #endif

@@ -3,119 +3,99 @@
 #include "fs/snapshot/restore_int.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 
 /* Its holder renews the mark with each transaction.  A wrong guess only moves the work here. */
 #define STALLED_NS (10ull * 1000000000u)
 
-struct resumption {
-	struct restore r;
-	struct key_pair stored;
-	struct restore_record record; /* points into stored */
-};
-
-/* The position in the record must not have moved since it was read. */
-static enum vs_err take_over(struct resumption *s, const struct staging_mark *mark)
+/* stored: the record, which must be as it was read. */
+static enum vs_err take_over(struct restore *r, const struct key_pair *stored,
+			     const struct staging_mark *mark)
 {
-	struct staging *g = &s->r.staging;
-	struct txn_result result;
+	struct staging *g = &r->staging;
 	struct object_raw raw;
 	struct object top;
 	struct key k;
 	enum vs_err err = object_get(g->live, g->top, &raw, &top);
 
 	if (!err)
-		err = restore_seal_replaced(s->r.fs, g->top, &top, s->r.progress);
+		err = restore_seal_replaced(r->fs, g->top, &top, r->progress);
 	if (err)
 		return err;
 	staging_txn_take_over(g, &g->txn, mark);
-	txn_if_value(&g->txn, &s->stored.key, pair_value(&s->stored));
+	txn_if_value(&g->txn, &stored->key, pair_value(stored));
 	/* What is replaced from now on goes to another directory of /.recovered. */
 	key_u64(&k, KEY_OBJECT, g->top);
 	txn_add(&g->txn, &k, OBJECT_OFF_RDEV, (int64_t)(0 - top.rdev));
 	g->txn.use_reserve = true;
-	err = keyspace_propose(g->live, &g->txn, &result);
+	err = keyspace_propose(g->live, &g->txn, &(struct txn_result){0});
 	txn_reset(&g->txn);
 	return err;
 }
 
-static enum vs_err resume_part(struct resumption *s)
+static enum vs_err resume_if_abandoned(struct fs *fs, const struct restore_record *record,
+				       const struct key_pair *stored,
+				       const struct vs_progress *progress)
 {
-	const struct restore_record *record = &s->record;
-	struct restore *r = &s->r;
+	struct restore r = {.fs = fs,
+			    .progress = progress,
+			    .copies_all = true,
+			    .is_resumed = true,
+			    .staging = {.live = fs->keys,
+					.session = fs->session,
+					.volume = record->volume,
+					.top = record->top,
+					.copies = record->copies,
+					.progress = progress},
+			    .result.partial = true,
+			    .dir = record->dir,
+			    .above = record->above,
+			    .rest = record->rest,
+			    .lacks_settings = record->lacks_settings,
+			    .is_recorded = true};
 	struct bytes rest = record->rest;
-
-	r->staging.volume = record->volume;
-	r->staging.copies = record->copies;
-	r->staging.omits_volumes = record->flags & RESTORE_OMITS_VOLUMES;
-	r->lacks_settings = record->flags & RESTORE_LACKS_SETTINGS;
-	r->dir = record->dir;
-	r->above = record->above;
-	r->rest = record->rest;
-	r->name = object_path_next(&rest);
-	r->staging.omits_versioned = !r->name.len;
-	r->resumed = record;
-	r->is_recorded = r->result.partial = true;
-	return restore_finish(r, VS_OK);
-}
-
-static enum vs_err resume(struct resumption *s, const struct staging_mark *mark)
-{
-	const struct restore_record *record = &s->record;
-	struct restore *r = &s->r;
-	struct fs *fs = r->fs;
-	enum vs_err err;
-
-	r->staging = (struct staging){.live = fs->keys, .session = fs->session, .top = record->top};
-	txn_init(&r->staging.txn);
-	err = take_over(s, mark);
-	if (!err)
-		err = record->snapshot ? restore_resume_whole(fs, &r->staging, record, r->progress)
-				       : resume_part(s);
-	staging_fini(&r->staging);
-	return err == VS_ERR_COND ? VS_OK : err;
-}
-
-static enum vs_err resume_if_abandoned(struct resumption *s)
-{
-	struct fs *fs = s->r.fs;
 	struct staging_mark mark;
-	enum vs_err err = staging_get(fs->keys, s->record.top, &mark);
+	enum vs_err err = staging_get(fs->keys, record->top, &mark);
 
-	if (!err && !s->record.snapshot)
-		err = object_get(fs->keys, s->record.dir, &(struct object_raw){0},
+	if (!err && !record->snapshot)
+		err = object_get(fs->keys, record->dir, &(struct object_raw){0},
 				 &(struct object){0});
 	/* Its volume or its directory has been removed since. */
 	if (err == VS_ERR_NOENT)
-		return restore_record_cancel(fs->keys, s->record.top);
-	return err || restore_is_in_use(fs, &mark, STALLED_NS) ? err : resume(s, &mark);
+		return restore_record_cancel(fs->keys, record->top);
+	if (err || restore_is_in_use(fs, &mark, STALLED_NS))
+		return err;
+	r.name = object_path_next(&rest);
+	txn_init(&r.staging.txn);
+	err = take_over(&r, stored, &mark);
+	if (!err)
+		err = record->snapshot ? restore_resume_whole(fs, &r.staging, record, progress)
+				       : restore_finish(&r, VS_OK);
+	staging_fini(&r.staging);
+	return err == VS_ERR_COND ? VS_OK : err;
 }
 
-/* One that fails does not hold up the others, but a whole goes on only after its part. */
-static enum vs_err resume_all(struct fs *fs, const struct vs_progress *progress)
+/* Of the wholes, or of the others.  One that fails does not hold up the rest. */
+static enum vs_err resume_all(struct fs *fs, bool wholes, const struct vs_progress *progress)
 {
-	struct resumption *s = malloc(sizeof *s);
-	enum vs_err err = s ? VS_OK : VS_ERR_NOMEM, failure = VS_OK;
+	struct restore_record record = {.top = 0};
+	struct key_pair stored;
+	enum vs_err err, failure = VS_OK;
 
-	for (int wholes = 0; wholes < 2 && !err && !failure; wholes++) {
-		for (uint64_t top = 0;
-		     !(err = restore_record_next(fs->keys, top, &s->stored, &s->record));
-		     top = s->record.top) {
-			s->r = (struct restore){.fs = fs, .progress = progress};
-			if ((s->record.snapshot != 0) == wholes && (err = resume_if_abandoned(s)))
-				failure = err;
-		}
-		err = err == VS_ERR_END ? VS_OK : err;
-	}
-	free(s);
-	return err ? err : failure;
+	while (!(err = restore_record_next(fs->keys, record.top, &stored, &record)))
+		if ((record.snapshot != 0) == wholes &&
+		    (err = resume_if_abandoned(fs, &record, &stored, progress)))
+			failure = err;
+	return err == VS_ERR_END ? failure : err;
 }
 
 enum vs_err vfs_restore_sweep(struct fs *fs, const struct vs_progress *progress)
 {
-	const enum vs_err failure = resume_all(fs, progress);
-	const enum vs_err err = restore_discard_abandoned(fs, progress);
+	enum vs_err failure = resume_all(fs, false, progress), err;
 
+	/* A whole goes on only after its part. */
+	if (!failure)
+		failure = resume_all(fs, true, progress);
+	err = restore_discard_abandoned(fs, progress);
 	return failure ? failure : err;
 }
 

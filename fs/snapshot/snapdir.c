@@ -32,11 +32,6 @@ static bool is_top(uint64_t ino)
 	return !number_of(ino);
 }
 
-static uint64_t root_of(uint64_t volume)
-{
-	return volume ? volume : OBJECT_ROOT;
-}
-
 /* The snapshot that ino is in.  One of the store that has such a high number has no volumes. */
 static enum vs_err find_snapshot(struct fs *fs, uint64_t ino, uint64_t *id)
 {
@@ -55,7 +50,7 @@ uint64_t snapdir_live_object(struct fs *fs, uint64_t ino)
 
 	if (!snapdir_owns(ino))
 		return ino;
-	return find_snapshot(fs, ino, &id) ? OBJECT_ROOT : root_of(snapshot_volume(id));
+	return find_snapshot(fs, ino, &id) ? OBJECT_ROOT : object_top_of(snapshot_volume(id));
 }
 
 /* An inode, for the time of one request.  Close its view after an error, too. */
@@ -113,7 +108,7 @@ static uint64_t version_ino(const struct snapshot_file *f)
 
 static bool is_root(const struct opened *n)
 {
-	return n->file.id == root_of(snapshot_volume(n->snapshot));
+	return n->file.id == object_top_of(snapshot_volume(n->snapshot));
 }
 
 static void attr_of(const struct opened *n, struct vfs_attr *out)
@@ -157,11 +152,11 @@ static enum vs_err count_snapshot(void *arg, const struct snapshot_entry *e)
 
 static enum vs_err top_attr(struct fs *fs, uint64_t volume, struct vfs_attr *out)
 {
-	enum vs_err err = vfs_getattr(fs, root_of(volume), out);
+	enum vs_err err = vfs_getattr(fs, object_top_of(volume), out);
 
 	if (err)
 		return err;
-	out->id = snapdir_in(root_of(volume));
+	out->id = snapdir_in(object_top_of(volume));
 	out->mode = S_IFDIR | 0755;
 	if (fs->config.old_versions != FS_OLD_VERSIONS_ALL) {
 		out->mode = S_IFDIR | 0700;
@@ -206,7 +201,7 @@ static enum vs_err lookup_snapshot(struct fs *fs, uint64_t volume, struct bytes 
 	if (!err)
 		err = snapshot_list(fs->keys, snapshot_id(volume, 0), match_name, &wanted);
 	if (!err)
-		err = wanted.id ? snapdir_getattr(fs, ino_of(wanted.id, root_of(volume)), out)
+		err = wanted.id ? snapdir_getattr(fs, ino_of(wanted.id, object_top_of(volume)), out)
 				: VS_ERR_NOENT;
 	return err == VS_ERR_STALE ? VS_ERR_NOENT : err;
 }
@@ -220,7 +215,7 @@ enum vs_err snapdir_lookup(struct fs *fs, uint64_t dir, struct bytes name, struc
 	if (!bytes_cmp(name, bytes_of(".", 1)))
 		return snapdir_getattr(fs, dir, out);
 	if (is_top(dir))
-		return up ? vfs_getattr(fs, root_of(object_of(dir)), out)
+		return up ? vfs_getattr(fs, object_top_of(object_of(dir)), out)
 			  : lookup_snapshot(fs, object_of(dir), name, out);
 	err = open_dated(fs, dir, &n);
 	if (!err && up)
@@ -255,7 +250,7 @@ static enum vs_err list_snapshot(void *arg, const struct snapshot_entry *e)
 	struct listing *l = arg;
 	struct vfs_attr attr;
 	enum vs_err err =
-		snapdir_getattr(l->fs, ino_of(e->id, root_of(snapshot_volume(e->id))), &attr);
+		snapdir_getattr(l->fs, ino_of(e->id, object_top_of(snapshot_volume(e->id))), &attr);
 
 	if (err)
 		return err == VS_ERR_STALE ? VS_OK : err;
@@ -296,8 +291,8 @@ enum vs_err snapdir_readdir(struct fs *fs, uint64_t dir, uint64_t off, vfs_diren
 
 	if (!err && !top)
 		err = object_check_unversioned(l.n.view, l.n.file.id, &l.n.file.o);
-	if (!err &&
-	    !dir_list_dots(dir, top ? root_of(object_of(dir)) : parent_of(&l.n), &off, each, arg))
+	if (!err && !dir_list_dots(dir, top ? object_top_of(object_of(dir)) : parent_of(&l.n), &off,
+				   each, arg))
 		err = VS_ERR_END;
 	key_u64(&prefix, KEY_DIRENT, l.n.file.id);
 	key_u64_u64(&first, KEY_DIRENT, l.n.file.id, off - DIR_DOTS + 1);

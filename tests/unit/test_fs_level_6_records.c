@@ -91,13 +91,11 @@ static void an_unfinished_restore_is_read(void **state)
 	PUT(RESTORE_1);
 	OK(restore_record_next(keys, 0, &pair, &r));
 	assert_int_equal(r.top, 9);
-	assert_int_equal(r.flags, RESTORE_OMITS_VOLUMES);
+	assert_true(r.lacks_settings);
 	assert_int_equal(r.snapshot, 2);
 	assert_int_equal(r.volume, 3);
 	assert_int_equal(r.dir, 4);
 	assert_int_equal(r.copies, 5);
-	assert_int_equal(r.position, 6);
-	assert_int_equal(bytes_cmp(r.last, bytes_text("n")), 0);
 	assert_int_equal(bytes_cmp(r.above, bytes_text("up")), 0);
 	assert_int_equal(bytes_cmp(r.rest, bytes_text("/to")), 0);
 }

@@ -109,3 +109,24 @@ for dir in . sub/deep; do
 		fail "closed files are lost in $dir"
 	[ "$(wc -l <"$T/out")" = "$(wc -l <"$T/closed${dir#*/}")" ] || fail "closed files are empty"
 done
+
+# Of a large tree, only the files that differ or are open on any mount are replaced.
+inodes()
+{
+	(cd "$T/m1/large" && stat -c '%n %i' -- *)
+}
+mkdir "$T/m1/large"
+seq 300 | split -l 1 -a 3 -d - "$T/m1/large/"
+vs_expect 0 '' cl_admin 1 snapshot create large
+inodes >"$T/inodes"
+atime=$(stat -c %x "$T/m1/large/000")
+cat "$T/m2/large/000" >/dev/null
+echo changed >"$T/m1/large/001"
+exec 8>>"$T/m2/large/100" 9>>"$T/m3/large/299"
+vs_expect 0 'would move 3 entries' cl_admin 3 snapshot restore --dry-run large large
+vs_expect 0 '301 entries' cl_admin 3 snapshot restore large large
+! echo late >&8 2>/dev/null && ! echo late >&9 2>/dev/null || fail "a program writes to a restored file"
+exec 8>&- 9>&-
+[ "$(inodes | grep -vFxf "$T/inodes" | cut -d' ' -f1 | xargs)" = '001 100 299' ] || fail "other files were replaced"
+[ "$(stat -c %x "$T/m2/large/000")" = "$atime" ] || fail "an access time was not restored"
+diff -r "$T/m2/large" "$T/m2/.snapshots/large/large" || fail "the tree differs from its snapshot"
