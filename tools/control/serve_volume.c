@@ -4,6 +4,7 @@
 #include "engine/base/clock.h"
 #include "engine/object/object_recover.h"
 #include "engine/object/object_versions.h"
+#include "engine/snapshot/snapshot_space.h"
 #include "engine/volume/volume.h"
 #include "fs/coherence/notify.h"
 #include "fs/ops/vfs.h"
@@ -408,16 +409,36 @@ static enum vs_err refuse_lower_limits(const struct command *m, const struct vol
 	return refuse(m, VS_ERR_DQUOT, reason);
 }
 
+/* As for the other limits, one that is passed already may stay or rise. */
+static enum vs_err check_snapshot_limit(const struct command *m, const struct volume *old,
+					const struct volume *v)
+{
+	const uint64_t limit = volume_snapshot_limit(v);
+	char reason[200], size[HUMAN_MAX];
+	uint64_t held_bytes = 0;
+	enum vs_err err = VS_OK;
+
+	if (v->snapshot_limit != old->snapshot_limit && limit < volume_snapshot_limit(old))
+		err = snapshot_space_measure_volume(m->c->store, v->id, &held_bytes);
+	if (err || held_bytes <= limit)
+		return err;
+	snprintf(reason, sizeof reason,
+		 "has snapshots that hold %s; its --snapshot-size cannot be lower than that",
+		 human_bytes(held_bytes, size));
+	return refuse(m, VS_ERR_DQUOT, reason);
+}
+
 enum vs_err serve_volume_resize(void *arg, struct bytes request, const struct vs_progress *progress,
 				struct writer *w, char *why)
 {
 	struct volume_usage used;
 	struct command m;
-	struct volume v = {0};
+	struct volume old = {0}, v;
 	enum vs_err err = begin(&m, arg, request, progress, why);
 
 	if (!err)
-		err = find(&m, &v);
+		err = find(&m, &old);
+	v = old;
 	if (!err)
 		err = read_limits(&m, request, &v);
 	if (!err)
@@ -428,6 +449,8 @@ enum vs_err serve_volume_resize(void *arg, struct bytes request, const struct vs
 		v.limit.bytes = used.bytes > v.limit.bytes ? used.bytes : v.limit.bytes;
 		v.limit.files = used.files > v.limit.files ? used.files : v.limit.files;
 		v.snapshot_limit = v.is_old ? UINT64_MAX : v.snapshot_limit;
+	} else if ((err = check_snapshot_limit(&m, &old, &v))) {
+		return err;
 	}
 	err = volume_resize(m.keys, &v);
 	if (err == VS_ERR_NOENT)

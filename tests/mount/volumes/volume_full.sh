@@ -67,6 +67,8 @@ vs_wait 60 is_refused # a replaced version is the volume's until its grace perio
 grep -q 'more than their limit' "$T/refusal" || fail "snapshots of 9 MiB are not refused: $(cat "$T/refusal")"
 vs_expect 0 '' vs_admin snapshot schedule --volume team --hourly 2
 cl_await_health "$DATA" snapshot-size
+vs_expect 3 'cannot be lower' vs_admin volume resize team --snapshot-size 2M
+vs_expect 0 '' vs_admin volume resize team --snapshot-size 8M
 vs_expect 0 '' vs_admin volume resize team --snapshot-size none
 vs_expect 0 '' vs_admin snapshot create night-4 --volume team
 cl_await_health "$DATA" healthy
