@@ -34,8 +34,8 @@
 #include "engine/store/volume_record.h"
 
 #define OBJECT_ROOT 1u
-#define OBJECT_RECOVERED_ROOT 2u /* optional, and without an entry */
-#define OBJECT_HIDDEN_ROOT 3u    /* optional; no path leads to it */
+#define OBJECT_RECOVERED_ROOT 2u                /* optional, and without an entry */
+#define OBJECT_HIDDEN_ROOT VOLUME_HIDDEN_OFFSET /* optional; no path leads to it */
 #define OBJECT_BLOCK 4096u
 #define OBJECT_INLINE_MAX 2048u /* bytes of file data kept in the record */
 #define OBJECT_TARGET_MAX 4095u /* bytes of a symlink's target */

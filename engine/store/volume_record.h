@@ -36,6 +36,7 @@
 #include "engine/store/keyspace.h"
 
 #define VOLUME_ID_BLOCK 4096u
+#define VOLUME_HIDDEN_OFFSET 3u
 #define VOLUME_NAME_MAX 63u /* a volume is also an S3 bucket */
 /* Of the numbers of new snapshots in a store with volumes.  Inode numbers need the other bit. */
 #define VOLUME_SNAPSHOT_BITS (SNAPSHOT_ID_BITS - 1)
@@ -112,6 +113,11 @@ bool volume_pair_has_name(struct bytes key, struct bytes value);
  * name, or sealed in .recovered.  The arguments are its 'O' and 'R' values, which may be empty.
  */
 struct volume_usage volume_file_cost(struct bytes record, struct bytes reserve);
+/* Whether that cost counts.  The hidden root is free, because its users can never remove it. */
+static inline bool volume_counts_object(uint64_t volume, uint64_t id)
+{
+	return id != volume + VOLUME_HIDDEN_OFFSET;
+}
 /* The bytes of record `now`, if it has grown without a name; else 0. */
 uint64_t volume_nameless_growth(struct bytes old, struct bytes now);
 /* Whether the 'R' value counts for that record. */

@@ -98,6 +98,8 @@ enum fault api_abort_upload(struct api_call *c)
 
 	c->reply.status = 204;
 	c->ended_upload = !fault;
+	if (!fault && !err)
+		upload_release(&c->actor, &c->upload);
 	return fault ? fault : err == VS_ERR_NOENT ? FAULT_NO_UPLOAD : api_fault(c, err);
 }
 
@@ -362,8 +364,10 @@ static enum fault complete(struct api_call *c, const struct document_parts *part
 	if (!fault)
 		fault = put_object(c, parts, out);
 	c->ended_upload = !fault;
-	if (!fault)
+	if (!fault) {
+		upload_release(&c->actor, &c->upload);
 		return fault;
+	}
 	/* An abort or another attempt may have overtaken this one, and have deleted the parts. */
 	if (fault != FAULT_NO_UPLOAD && api_find_upload(c, upload_may_continue) != FAULT_NO_UPLOAD)
 		return fault;

@@ -340,6 +340,16 @@ static enum vs_err VS_MUST_USE delete_upload(struct actor *a, uint64_t root, con
 	return err == VS_ERR_NOTEMPTY ? VS_OK : err;
 }
 
+void upload_release(struct actor *a, const struct upload *u)
+{
+	const uint64_t root = root_of(a, u->bucket);
+	char name[NAME_LEN + 1];
+
+	(void)dir_name(u->bucket, u->id, name);
+	if (root != OBJECT_HIDDEN_ROOT)
+		(void)!delete_upload(a, root, name, u->dir.id);
+}
+
 static bool is_abandoned(struct actor *a, const struct upload *u, int64_t expiry_ns)
 {
 	struct files_attr bucket;

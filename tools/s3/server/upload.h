@@ -60,6 +60,11 @@ void upload_keep_alive(struct actor *a, uint64_t dir);
 struct vfs_token upload_token(const struct upload *u);
 /* VS_ERR_NOENT: it has ended already. */
 enum vs_err VS_MUST_USE upload_end(struct actor *a, const struct upload *u);
+/*
+ * Call between its end and the reply.  In a volume, this deletes it, so that the client's next
+ * request has the room.  upload_sweep deletes all others, and what a failure leaves.
+ */
+void upload_release(struct actor *a, const struct upload *u);
 
 /* Where a part is in the object that the upload will replace. */
 struct upload_origin {
