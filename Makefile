@@ -259,8 +259,9 @@ test-unit: unit-tests ## the short unit tests and the fuzz corpora
 	@VARIANT=$(VARIANT) bash tests/run.sh $(SHORT_UNITS) fuzz
 
 .PHONY: test-containers
-test-containers: programs ## podman, Samba and Ganesha on a supervised mount; as root
+test-containers: image ## the image in podman; podman, Samba and Ganesha on a supervised mount; as root
 	@sh tests/deps.sh containers
+	@VS_BIN=$(CURDIR)/$(B) timeout 1800 bash tests/platform/image.sh
 	@VS_BIN=$(CURDIR)/$(B) timeout 1800 bash tests/platform/containers.sh
 .PHONY: image test-chart test-kubernetes
 test-chart: ## lint and render the Helm chart, without a cluster

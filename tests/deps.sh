@@ -36,7 +36,7 @@ LIBRARIES='FUSE:fuse3:libfuse3-dev ISAL:libisal:libisal-dev XXHASH:libxxhash:lib
 	HTTP2:libnghttp2:libnghttp2-dev PROTOBUF:libprotobuf-c:libprotobuf-c-dev'
 MOUNT='xfsprogs btrfs-progs faketime acl attr sqlite3 git openssl curl jq iproute2 zstd rsync e2fsprogs strace
 	python3 vim libcap2-bin systemd lmdb-utils libpq5 libxml2 procps python3-grpcio python3-protobuf'
-LONG='chromium dpkg-dev debhelper lintian rclone'
+LONG='chromium dpkg-dev debhelper lintian rclone python3-boto3'
 S3='radosgw ceph-mon ceph-osd rclone s3cmd rsync s3fs curl jq openssl iproute2 restic awscli python3-boto3'
 PEERS='moosefs-master moosefs-chunkserver moosefs-client ceph-mon ceph-mgr ceph-osd ceph-mds ceph-fuse ceph-common
 	glusterfs-server glusterfs-client iproute2 git rsync sqlite3'
@@ -261,7 +261,7 @@ s3)
 	fetch_s3_clients
 	;;
 peers) once peers $PEERS ;;
-containers) once containers podman runc busybox-static samba smbclient nfs-ganesha-vfs libnfs-utils jq iproute2 python3 ;;
+containers) once containers podman podman-compose netavark aardvark-dns iptables curl runc busybox-static samba smbclient nfs-ganesha-vfs libnfs-utils jq iproute2 python3 ;;
 chart)
 	fetch_kubernetes
 	once chart jq

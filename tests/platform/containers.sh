@@ -4,22 +4,16 @@
 . "$(dirname "$0")/../mount/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"
 . "$SRC/tests/mount/lib_client.sh"
+. "$SRC/tests/platform/podman.sh"
 need podman runc busybox smbd smbclient ganesha.nfsd nfs-cp ip
 vs_unshare --net
-for dir in /run /var/lib /var/log /var/cache /dev/shm; do
-	mount -t tmpfs tmpfs $dir || fail "cannot hide $dir"
-done
+isolate_podman
 mkdir -p /var/lib/{samba/private,nfs/ganesha} /{run,var/log,var/cache}/samba
 
 block() # NAME
 {
 	awk -v mark="<!-- $1 -->" '$0 == mark {on = 1; next} on && /^    / {print; seen = 1; next} on && seen {exit}' \
 		"$SRC/docs/containers.md" | sed "s|/mnt/files|$T/c|; s|/srv/rootfs|$T/rootfs|"
-}
-
-podman()
-{
-	CONTAINERS_CONF=$T/containers.conf command podman --storage-driver vfs "$@"
 }
 
 crash()
@@ -40,15 +34,6 @@ client_start c 1 supervise
 client_field c supervisor_pid >"$T/c.pid"
 chmod 755 "$T" && chmod 777 "$T/c"
 
-cat >"$T/containers.conf" <<-END
-	[containers]
-	cgroups = "enabled"
-	default_ulimits = ["nofile=1024:1024", "nproc=1024:1024"]
-	[engine]
-	runtime = "runc"
-	cgroup_manager = "cgroupfs"
-	events_logger = "none"
-END
 mkdir -p "$T/rootfs/bin" "$T/c/job"
 cp "$(command -v busybox)" "$T/rootfs/bin" && "$T/rootfs/bin/busybox" --install "$T/rootfs/bin"
 seq 1000 >"$T/c/job/input"

@@ -67,6 +67,11 @@ answers 403 app:second-secret GET uploads/a
 answers 200 renamed:third-secret GET uploads/a
 stop TERM
 
+vs_expect 3 'another owner' env VERISTORE_SECRET_KEY=third-secret VERISTORE_BUCKETS=theirs timeout 20 "${S3[@]}"
+vs_expect 1 'VERISTORE_SECRET_KEY' env VERISTORE_SECRET_KEY=short "${S3[@]}"
+rm "$T/setup" && mkdir "$T/setup" # what Docker mounts for a file that does not exist
+vs_expect 1 'cannot read the file' env VERISTORE_SECRET_KEY=third-secret timeout 20 "${S3[@]}"
+rmdir "$T/setup"
 echo 'veristore-admin bucket create missing/below' >"$T/setup"
 vs_expect 1 'no such bucket' env VERISTORE_SECRET_KEY=third-secret "${S3[@]}"
 vs_expect 0 '' veristore-admin fsck "$DATA"

@@ -8,7 +8,7 @@
 set -euo pipefail
 name=$1 root=$2
 shift 2
-TYPE=application/vnd.oci.image
+TYPE=application/vnd.docker # with OCI's media types, podman ignores the health check
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -30,14 +30,14 @@ blob() # MEDIA_TYPE
 
 pack "$root" --anchored --exclude=./data . >"$work/layer"
 [ ! -d "$root/data" ] || tar --mtime=@0 --owner=7000 --group=7000 --numeric-owner -C "$root" -rf "$work/layer" ./data
-layer=$(gzip -n <"$work/layer" | blob $TYPE.layer.v1.tar+gzip)
+layer=$(gzip -n <"$work/layer" | blob $TYPE.image.rootfs.diff.tar.gzip)
 config=$(jq -cn --arg architecture "${ARCH:-$(dpkg --print-architecture | sed 's/^ppc64el$/ppc64le/')}" \
 	--argjson more "${CONFIG:-null}" --arg layer "sha256:$(sha256sum <"$work/layer" | cut -c-64)" --args '{
 		$architecture, os: "linux", rootfs: {type: "layers", diff_ids: [$layer]},
 		config: ({Env: ["PATH=/usr/bin"], Entrypoint: $ARGS.positional} + $more)
-	}' -- "$@" | blob $TYPE.config.v1+json)
-manifest=$(jq -cn --arg mediaType $TYPE.manifest.v1+json --argjson config "$config" --argjson layer "$layer" \
-	'{schemaVersion: 2, $mediaType, $config, layers: [$layer]}' | blob $TYPE.manifest.v1+json)
+	}' -- "$@" | blob $TYPE.container.image.v1+json)
+manifest=$(jq -cn --arg mediaType $TYPE.distribution.manifest.v2+json --argjson config "$config" --argjson layer "$layer" \
+	'{schemaVersion: 2, $mediaType, $config, layers: [$layer]}' | blob $TYPE.distribution.manifest.v2+json)
 
 echo '{"imageLayoutVersion": "1.0.0"}' >"$work/oci-layout"
 jq --arg name "$name" '.annotations = {"io.containerd.image.name": $name, "org.opencontainers.image.ref.name": $name} |

@@ -10,6 +10,12 @@ refuse()
 	exit 1
 }
 
+# Docker mounts an empty directory in the place of a file that does not exist.
+need_file()
+{
+	[ -f "$1" ] && [ -r "$1" ] || refuse "user $(id -u) cannot read the file $1"
+}
+
 # Process 1 ignores signals for which it has no handler.
 trap 'exit 143' TERM INT
 
@@ -18,8 +24,8 @@ unset VERISTORE_SECRET_KEY
 [ -z "$secret" ] || [ -z "$secret_file" ] || refuse "set only one of VERISTORE_SECRET_KEY and VERISTORE_SECRET_KEY_FILE"
 [ -n "${VERISTORE_ACCESS_KEY:-}" ] && [ -n "$secret$secret_file" ] ||
 	refuse "set VERISTORE_ACCESS_KEY, and VERISTORE_SECRET_KEY or VERISTORE_SECRET_KEY_FILE; there is no default key"
-[ -z "$secret_file" ] || { [ -f "$secret_file" ] && [ -r "$secret_file" ]; } ||
-	refuse "user $(id -u) cannot read the file $secret_file of VERISTORE_SECRET_KEY_FILE"
+[ -z "$secret_file" ] || need_file "$secret_file"
+[ ! -e "$setup" ] || need_file "$setup"
 
 buckets=$(printf %s "${VERISTORE_BUCKETS:-}" | tr ',\r' '  ')
 for bucket in $buckets; do
@@ -35,11 +41,16 @@ done
 
 veristore-admin init "$data"
 cd "$data"
-{ if [ -n "$secret_file" ]; then cat "$secret_file"; else printf %s "$secret"; fi; } |
-	veristore-admin key import --replace --user "$(id -u):$(id -g)" -- container "$VERISTORE_ACCESS_KEY"
+# The key keeps the user that owns its objects, even if the container now runs as another.
+keys=$(veristore-admin key list --json)
+user=$(echo "$keys" | sed -n 's/.*"uid": \([0-9]*\), "gid": \([0-9]*\),[^{]*"name": "container".*/\1:\2/p')
+user=${user:-$(id -u):$(id -g)}
 for bucket in $buckets; do
-	veristore-admin bucket create "$bucket"
+	veristore-admin bucket create "$bucket" --user "$user"
 done
+{ if [ -n "$secret_file" ]; then cat "$secret_file"; else printf %s "$secret"; fi; } |
+	veristore-admin key import --replace --user "$user" -- container "$VERISTORE_ACCESS_KEY" ||
+	refuse "cannot make a key of VERISTORE_ACCESS_KEY and VERISTORE_SECRET_KEY${secret_file:+_FILE}"
 if [ -e "$setup" ]; then
 	commands=$(sed "1s/^$(printf '\357\273\277')//; s/$(printf '\r')\$//" "$setup")
 	sh -ec "$commands" </dev/null || refuse "a command in $setup has failed"
