@@ -30,7 +30,7 @@ installs()
 	eventually prints '^(csi.veristore ?){3}$' kubectl get csinode -o jsonpath='{..drivers[*].name}'
 	same "$(k get pod -l app.kubernetes.io/component=member -o json | jq -r '[.items[].spec.nodeName] | sort | join(" ")')" "${NODES[*]}"
 	eventually prints '^1$' k get poddisruptionbudget veristore -o jsonpath='{.status.disruptionsAllowed}'
-	same "$(k get job,role,rolebinding -o name)" ""
+	same "$(k get job,role,rolebinding -l app.kubernetes.io/component=certificates -o name)" ""
 	secret veristore-ca ca.crt >"$T/ca.crt"
 }
 

@@ -33,19 +33,44 @@ member_containers()
 	k get pod -l app.kubernetes.io/component=member -o jsonpath='{..containerID}'
 }
 
-# The server of the backups is down at first.
+stop_all_pods()
+{
+	kubectl delete pod --all --timeout "${WAIT_S}s"
+	eventually nothing_is_mounted
+}
+
+# Leave a cluster that has nothing of the release or its volumes, but the Secrets that a user creates.
+begin_again() # SECRET_OF_THE_KEY
+{
+	kubectl delete namespace "$NS" --timeout "${WAIT_S}s"
+	kubectl delete csidriver,storageclass,clusterrole,clusterrolebinding -l app.kubernetes.io/instance=veristore
+	kubectl delete pvc --all
+	kubectl get pv -o json | jq -r '.items[] | select(.spec.csi) | .metadata.name' | xargs -r kubectl delete pv
+	kubectl create namespace "$NS"
+	create_secrets "$1"
+}
+
+# The server of the backups is down during the installation.
 serves_s3_and_backs_up()
 {
 	local before
-	create_secrets first-secret
-	upgrade --set "$S3_VALUES,snapshotSchedule.daily=7,credentialsSecret=aws,networkPolicy.enabled=true,monitoring.dashboard=true" \
+	stop_all_pods
+	helm uninstall veristore -n "$NS"
+	k delete secret veristore-{ca,members}
+	refuses "claims exist" helm install veristore "$CHART" -n "$NS"
+	begin_again first-secret
+	install_release --set "$S3_VALUES,snapshotSchedule.daily=7,credentialsSecret=aws,networkPolicy.enabled=true,monitoring.dashboard=true" \
 		--set backup.url=s3://backups/files,backup.endpoint=$SAFE,backup.region=us-east-1,backup.keySecret=encryption
-	await_release
 	before=$(member_containers)
 	eventually s3 veristore-0 first-secret uploads/a -X PUT --data-binary object
 	same "$(s3 veristore-1 first-secret uploads/a)" object
-	refuses 403 s3 veristore-1 first-secret shared/greeting
 	eventually prints 'repeated: backup schedule' k logs veristore-0 -c setup
+	create_volume pvc-1 $((64 << 20)) '"parameters": [{"key": "csi.storage.k8s.io/pvc/namespace", "value": "default"},
+		{"key": "csi.storage.k8s.io/pvc/name", "value": "precious"}]'
+	claim early pvc-1
+	start_pod early early
+	in_pod early 'echo kept | dd of=/data/file conv=fsync'
+	refuses 403 s3 veristore-1 first-secret pvc-1/file
 	eventually prints daily admin veristore-0 snapshot list
 	start_safe
 
@@ -54,26 +79,16 @@ serves_s3_and_backs_up()
 	eventually s3 veristore-0 second-secret uploads/a
 	refuses 403 s3 veristore-0 first-secret uploads/a
 
-	create_volume pvc-1 $((64 << 20)) '"parameters": [{"key": "csi.storage.k8s.io/pvc/namespace", "value": "default"},
-		{"key": "csi.storage.k8s.io/pvc/name", "value": "precious"}]'
-	elsewhere pvc-1 sh -c 'echo kept >file'
 	eventually prints 'done: backup schedule' k logs veristore-0 -c setup
 	eventually admin veristore-0 backup schedule --now
 	same "$(member_containers)" "$before"
 }
 
-# The steps of docs/kubernetes.md.
+# The namespace is deleted under running members.  The other steps are those of docs/kubernetes.md.
 restores_everything()
 {
-	kubectl delete pod --all --timeout "${WAIT_S}s"
-	eventually nothing_is_mounted
-	helm uninstall veristore -n "$NS"
-	k delete secret veristore-{ca,members}
-	refuses "claims exist" helm install veristore "$CHART" -n "$NS"
-	kubectl delete namespace "$NS" --timeout "${WAIT_S}s"
-
-	kubectl create namespace "$NS"
-	create_secrets third-secret
+	stop_all_pods
+	begin_again third-secret
 	install_release --set "$S3_VALUES,credentialsSecret=aws,restore.url=s3://backups/files,restore.endpoint=$SAFE,restore.keySecret=encryption" \
 		--set tier.url=s3://tier/files,tier.endpoint=$SAFE,tier.keySecret=encryption
 	eventually prints '^object$' s3 veristore-2 third-secret uploads/a

@@ -53,7 +53,8 @@ confines_secrets_and_privileges()
 		'{"veristore":["veristore-members"],"veristore-controller":["veristore-provisioner"],"veristore-mounter":["veristore-client"],"veristore-node":[]}'
 	same "$(rendered "[$pods"' | select(.securityContext.runAsNonRoot | not) | .name] | sort')" '["veristore-mounter","veristore-node"]'
 	same "$(rendered "[$pods"' | select(.automountServiceAccountToken != false) | .name] | sort')" \
-		'["veristore-certificates","veristore-controller"]'
+		'["veristore","veristore-certificates","veristore-controller"]'
+	same "$(rendered '[.[] | select(.metadata.name == "veristore-member") | .rules[]? | .verbs + .resources]')" '[["get","namespaces"]]'
 	same "$(rendered '[.. | objects | select(.privileged or .hostPath or .kind == "ClusterRole")]' --set csi.enabled=false)" '[]'
 	same "$(rendered '[.[].rules[]? | select(.resources | index("secrets")) | [.verbs, (.resourceNames | length)]]')" '[[["create","patch"],4]]'
 }

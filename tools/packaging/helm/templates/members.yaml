@@ -31,7 +31,7 @@ metadata:
   annotations:
     kubectl.kubernetes.io/default-container: member
 spec:
-  automountServiceAccountToken: false
+  serviceAccountName: {{ $name }}-member
   priorityClassName: system-cluster-critical
   terminationGracePeriodSeconds: 86400 # for preStop, which waits until somebody has repaired the others
   {{- include "veristore.placement" (list . $v.members) | nindent 2 }}
@@ -134,6 +134,24 @@ spec:
 {{- fail (printf "only %d of %d members are ready, so restarting one would stop all volumes: repair the others first" $ready (int .spec.replicas)) }}
 {{- end }}
 {{- end }}
+{{- /* For stop.sh. A Role reaches no other namespace. */}}
+apiVersion: v1
+kind: ServiceAccount
+metadata: {name: {{ $name }}-member, namespace: {{ .Release.Namespace | quote }}, labels: {{ $labels }}}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata: {name: {{ $name }}-member, namespace: {{ .Release.Namespace | quote }}, labels: {{ $labels }}}
+rules:
+  - {apiGroups: [""], resources: [namespaces], verbs: [get]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {name: {{ $name }}-member, namespace: {{ .Release.Namespace | quote }}, labels: {{ $labels }}}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}-member}
+subjects:
+  - {kind: ServiceAccount, name: {{ $name }}-member, namespace: {{ .Release.Namespace | quote }}}
+---
 apiVersion: v1
 kind: Service
 metadata:
