@@ -85,9 +85,18 @@ static enum vs_err VS_MUST_USE add_to_batch(struct fs *fs, struct batch *b, stru
 	return b->count == OBJECT_SWEEP_BATCH ? sweep_batch(fs, b) : VS_OK;
 }
 
+static bool is_in_memory(struct fs *fs, uint64_t id)
+{
+	struct inode *i = inode_find(&fs->table, id);
+
+	if (i)
+		inode_put(&fs->table, i);
+	return i;
+}
+
 static enum vs_err VS_MUST_USE sweep_key(struct fs *fs, const struct key *k, struct batch *b)
 {
-	uint64_t id = get_be64(k->b + 9), file = id & ~OBJECT_OWNER_BIT;
+	uint64_t id = get_be64(k->b + 9), file = id & ~OBJECT_OWNER_BIT, claimed;
 	enum vs_err err;
 	struct inode *i;
 	bool prunes;
@@ -114,11 +123,13 @@ static enum vs_err VS_MUST_USE sweep_key(struct fs *fs, const struct key *k, str
 	}
 	prunes = k->b[0] == KEY_UNLINKED &&
 		 known_name_of(reference_table(fs), id, &(struct known_name){0});
-	err = (file == id && !prunes) || k->b[0] == KEY_LOCK_HOLDER ? VS_OK : sweep_batch(fs, b);
+	/* Nothing here uses an old version of a file that is not in memory. */
+	claimed = k->b[0] == KEY_UNLINKED && !is_in_memory(fs, file) ? id : file;
+	err = (claimed == id && !prunes) || k->b[0] == KEY_LOCK_HOLDER ? VS_OK : sweep_batch(fs, b);
 	if (prunes)
 		reference_prune(fs, id);
 	if (!err)
-		err = inode_get(&fs->table, file, &i);
+		err = inode_get(&fs->table, claimed, &i);
 	if (err)
 		return err;
 	/* The claimant may be waiting for space that a later key holds.  The next pass comes back.
@@ -134,7 +145,7 @@ static enum vs_err VS_MUST_USE sweep_key(struct fs *fs, const struct key *k, str
 	} else if (!orphan_is_needed(i, id) && !is_aside(fs, file, id) &&
 		   !aside_keeps_copy(fs, file, id) &&
 		   !(k->b[0] == KEY_UNLINKED && reference_exists(fs, id))) {
-		if (k->b[0] == KEY_UNLINKED && file == id)
+		if (k->b[0] == KEY_UNLINKED && claimed == id)
 			return add_to_batch(fs, b, i);
 		err = object_sweep_key(fs->keys, k, NULL);
 	}

@@ -269,8 +269,7 @@ static enum vs_err VS_MUST_USE tend(struct fs *fs, uint32_t period_ms)
 			break;
 	}
 	if (!err && (since_ms = queue_since(all->queue)) &&
-	    (r.is_urgent ||
-	     (fs_now_ms(fs) >= since_ms + period_ms && queue_has_changes(all->queue))))
+	    (r.is_urgent || fs_now_ms(fs) >= since_ms + period_ms))
 		err = queue_await(all->queue, queue_end(all->queue));
 	return err;
 }

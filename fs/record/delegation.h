@@ -2,10 +2,10 @@
  * delegation: changing objects in a cluster without waiting for the log.
  *
  * A mount that makes a burst of changes takes the delegations of their objects
- * (object_delegation.h) with a transaction that it has to wait for anyway.  A transaction on those
- * objects alone, and on new ones, then goes into the queue (queue.h), if durability= allows that
- * (queue_plan.h).  Any other is proposed after the queue.  fs->keys shows the queue, and its
- * proposals follow it.
+ * (object_delegation.h) with a transaction that it has to wait for anyway, or ahead of the queue.
+ * A transaction on those objects alone, and on new ones, then goes into the queue (queue.h), if
+ * durability= allows that (queue_plan.h).  Any other is proposed after the queue.  fs->keys shows
+ * the queue, and its proposals follow it.
  *
  *   V37  No mount reads an object that is delegated to another, and no transaction names one.
  *

@@ -32,7 +32,8 @@ static enum plan_way way_of(const struct fs *fs, const struct txn *t, const stru
 }
 
 /* Whether the item's outcome depends only on this mount, if it holds object *id, which may be 0. */
-static bool suits_queue(const struct fs *fs, const struct txn_item *it, uint64_t *id)
+static bool suits_queue(const struct fs *fs, const struct txn *t, const struct txn_item *it,
+			uint64_t *id)
 {
 	const uint8_t kind = it->key.len ? *(const uint8_t *)it->key.p : 0;
 	const bool is_condition = txn_is_condition(it->kind);
@@ -58,6 +59,9 @@ static bool suits_queue(const struct fs *fs, const struct txn_item *it, uint64_t
 		       it->kind == TXN_IF_ABSENT || it->kind == TXN_IF_EMPTY;
 	case KEY_PENDING_CONTENT:
 		return key_id(it->key) == fs->session && it->kind == TXN_PUT;
+	case KEY_RECOVERED: /* an absence may lend any other version, and take it back */
+		return it->kind == TXN_PUT ? *(const uint8_t *)it->value.p == ASIDE_PREVIOUS
+					   : it->kind == TXN_DEL && t->lazy;
 	case KEY_PENDING:
 	case KEY_UNLINKED:
 	case KEY_LOCK_HOLDER:
@@ -83,7 +87,7 @@ static bool add_objects(const struct fs *fs, const struct txn *t, struct plan *p
 		uint32_t n = 0;
 		uint64_t id;
 
-		if (!suits_queue(fs, &it, &id))
+		if (!suits_queue(fs, t, &it, &id))
 			return false;
 		while (n < p->count && p->id[n] != id)
 			n++;
@@ -98,7 +102,7 @@ static bool add_objects(const struct fs *fs, const struct txn *t, struct plan *p
 			p->is_new[n] = (p->is_new[n] || it.kind == TXN_PUT) && !was_read[n];
 		}
 	}
-	return p->count;
+	return p->count || t->lazy;
 }
 
 /* The only record that t rewrites, if that is of a settled object which loses no name; or NULL. */
