@@ -206,7 +206,7 @@ static enum vs_err VS_MUST_USE judge_silence(struct fs *fs, const struct questio
 		return VS_ERR_TIMEOUT;
 	if (!syncs && writes == SESSION_WRITES_FILES)
 		return VS_OK;
-	return silent_ms < fs_timeout_ms(fs) ? VS_ERR_TIMEOUT : VS_ERR_BUSY;
+	return silent_ms < fs_silence_ms(fs) ? VS_ERR_TIMEOUT : VS_ERR_BUSY;
 }
 
 /* *is_over: the result is that mount's outcome. */

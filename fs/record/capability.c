@@ -301,11 +301,10 @@ static enum vs_err VS_MUST_USE look(struct fs *fs, struct recaller *w)
 	return err == VS_ERR_NOENT ? VS_OK : err;
 }
 
-/* A session expires a timeout after the failover that its node's crash may cause. */
 static uint64_t time_left_ms(struct fs *fs, struct recaller *w)
 {
 	const uint32_t own_ms = w->terms->limit_ms == FOR_EVER ? 0 : w->terms->limit_ms;
-	const uint64_t limit_ms = own_ms ? own_ms : fs_timeout_ms(fs) + TIMEOUT_FAILOVER_MS;
+	const uint64_t limit_ms = own_ms ? own_ms : fs_silence_ms(fs);
 	const uint64_t waited_ms = run_clock_read(&w->waited, fs_now_ms(fs), GAP_MS);
 
 	return waited_ms < limit_ms ? limit_ms - waited_ms : 0;

@@ -433,6 +433,20 @@ static void sync_names_an_absent_mount_that_writes(void **state)
 	expect_file("f", SMALL, 'n', 'n');
 }
 
+static void a_snapshot_outwaits_a_silent_mount_with_a_mapping(void **state)
+{
+	struct vfs_handle *mapped = change("m", VFS_OPEN_MAP, 1);
+
+	(void)state;
+	OK(mapping_begin(g.fs[away], mapped, USAGE_MAP, false));
+	g.fs[B]->config.timeout_ms = SESSION_MS; /* the defaults are equal */
+	coop_pause(away, PAUSE_MS * MS);
+	OK(fs_save_mounts(g.fs[B], 0, (char[REPLICA_MOUNT_NAME_MAX]){0}));
+	pass_ms(PAUSE_MS);
+	OK(vfs_fresh(g.fs[away]));
+	OK(finish(mapped));
+}
+
 static void a_written_file_loses_its_mapping(void **state)
 {
 	struct vfs_handle *mapped = change("m", VFS_OPEN_MAP, 1);
@@ -551,11 +565,13 @@ int main(void)
 		ON_BOTH(only_appends_follow_the_writes_of_others),
 		ON_BOTH(a_snapshot_has_what_another_mount_has_not_saved),
 		ON_BOTH(sync_names_an_absent_mount_that_writes),
+		ON_BOTH(a_snapshot_outwaits_a_silent_mount_with_a_mapping),
 		ON_BOTH(a_written_file_loses_its_mapping),
 		ON_CLIENT(an_eviction_releases_a_client),
 		ON_MEMBER(the_next_start_releases_a_member),
 		ON_CLIENT(a_shortage_releases_only_a_session_with_data),
 	};
 
+	cmocka_set_test_filter(getenv("VS_CASE"));
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
