@@ -95,7 +95,8 @@
 	X(NO_KEY, RETRY, ENOKEY, "the encryption key is missing or wrong")                  \
 	X(BEHIND, DAMAGE, EIO, "the node has not caught up; start it in its cluster")       \
 	X(ILSEQ, USER, EILSEQ, "the name cannot be represented")                            \
-	X(DELEGATED, USER, EBUSY, "another mount is changing this, and does not answer")
+	X(DELEGATED, USER, EBUSY, "another mount is changing this, and does not answer")    \
+	X(QUEUED, RETRY, EIO, "the store is full, and the change may still happen")
 
 enum vs_err {
 #define X(name, class, eno, text) VS_ERR_##name,

@@ -176,7 +176,7 @@ enum vs_err guard_txn_unmapped(struct fs *fs, struct txn *t, const struct inode 
 bool guard_ends_draft(enum vs_err err)
 {
 	return err == VS_ERR_NOENT || err == VS_ERR_LOST || err == VS_ERR_NO_QUORUM ||
-	       err == VS_ERR_DIVERGED;
+	       err == VS_ERR_QUEUED || err == VS_ERR_DIVERGED;
 }
 
 enum vs_err guard_outcome(struct fs *fs, struct inode *i, enum vs_err err)
@@ -204,6 +204,7 @@ void guard_give_up(struct fs *fs, struct inode *i, enum vs_err err)
 {
 	const struct draft *d = inode_draft(i);
 
+	err = err == VS_ERR_QUEUED ? VS_ERR_NOSPC : err;
 	for (struct vfs_handle *h = i->handles; h; h = h->next)
 		if (!h->loss)
 			h->shortage = err == VS_ERR_DQUOT || err == VS_ERR_NOSPC ? (uint8_t)err : 0;

@@ -522,6 +522,30 @@ static void a_queue_waits_for_space(void **state)
 	expect_complete(QUEUED_MODE);
 }
 
+static void *fill_disks_and_reconnect(void *unused)
+{
+	resize_disks(1);
+	mesh_cut(g->m, holder, false);
+	return unused;
+}
+
+static void a_close_that_waits_for_space_says_so(void **state)
+{
+	char data[FILE_LEN];
+	pthread_t thread;
+
+	(void)state;
+	memset(data, 'x', sizeof data);
+	queue();
+	OK(vfs_write(g->fs[holder], &g->c, handle, 0, data, sizeof data, false));
+	mesh_cut(g->m, holder, true);
+	assert_int_equal(pthread_create(&thread, NULL, fill_disks_and_reconnect, NULL), 0);
+	assert_int_equal(vfs_flush(g->fs[holder], &g->c, handle), VS_ERR_NOSPC);
+	assert_int_equal(pthread_join(thread, NULL), 0);
+	resize_disks(0);
+	assert_int_equal(finish(), VS_ERR_NOSPC);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -548,6 +572,7 @@ int main(void)
 		BOTH_WAYS(a_full_disk_refuses_a_call_and_no_batch, CLIENT),
 		ON(a_full_disk_refuses_a_call_and_no_batch, MEMBER | FSYNC),
 		ON(a_queue_waits_for_space, CONFINED | FSYNC),
+		ON(a_close_that_waits_for_space_says_so, CONFINED),
 	};
 
 	cmocka_set_test_filter(getenv("VS_CASE"));
