@@ -4,6 +4,7 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -42,24 +43,27 @@ bool held_lock_find(struct fs *fs, uint32_t minor, uint64_t id, struct lock_user
 	return is_found;
 }
 
-/* It sends no request to any mount. */
+/* It sends no request to any mount.  A mapping keeps a flock after the last close. */
 static bool has_locked_file(struct fs *fs, uint32_t minor, int process)
 {
-	struct dirent **fds = NULL;
-	const int count = scandirat(process, "fd", &fds, NULL, NULL);
+	/* Once the main thread has ended, only the others show the descriptors. */
+	static const char *const places[] = {"{fd,map_files}", "task/*/fd"};
+	glob_t files = {0};
 	bool has = false;
+	char pattern[64];
 
-	for (int n = 0; n < count; n++) {
-		char path[sizeof "fd/" + sizeof fds[n]->d_name];
+	for (size_t n = 0; n < sizeof places / sizeof *places && !files.gl_pathc; n++) {
+		snprintf(pattern, sizeof pattern, "/proc/self/fd/%d/%s/*", process, places[n]);
+		(void)glob(pattern, GLOB_BRACE | GLOB_NOSORT, NULL, &files);
+	}
+	for (size_t n = 0; n < files.gl_pathc && !has; n++) {
 		struct statx st;
 
-		snprintf(path, sizeof path, "fd/%s", fds[n]->d_name);
-		has = has || (!statx(process, path, AT_STATX_DONT_SYNC, STATX_INO, &st) &&
-			      !st.stx_dev_major && st.stx_dev_minor == minor &&
-			      held_lock_find(fs, minor, st.stx_ino, &(struct lock_user){0}));
-		free(fds[n]);
+		has = !statx(AT_FDCWD, files.gl_pathv[n], AT_STATX_DONT_SYNC, STATX_INO, &st) &&
+		      !st.stx_dev_major && st.stx_dev_minor == minor &&
+		      held_lock_find(fs, minor, st.stx_ino, &(struct lock_user){0});
 	}
-	free(fds);
+	globfree(&files);
 	return has;
 }
 

@@ -20,6 +20,24 @@ signal.pause()' "$1/$2.data" "$T/$2.held") 9>"$1/$2.lock" &
 	vs_wait 60 test -e "$T/$2.held" || fail "$2 does not get its lock"
 }
 
+# /proc/PID/fd shows neither a file that is only mapped, nor any after the main thread has ended.
+hold_unlisted() # MOUNTPOINT mapped|threaded
+{
+	echo data >"$1/$2"
+	python3 -c '
+import ctypes, fcntl, mmap, os, signal, sys, threading
+fd = os.open(sys.argv[1], os.O_RDONLY)
+fcntl.flock(fd, fcntl.LOCK_EX)
+threading.Thread(target=signal.pause).start()
+if sys.argv[1].endswith("mapped"):
+    mapping = mmap.mmap(fd, 0, prot=mmap.PROT_READ)
+    os.closerange(fd, 1000)
+os.mkdir(sys.argv[2])
+signal.pause() if sys.argv[1].endswith("mapped") else ctypes.CDLL(None).pthread_exit(0)' "$1/$2" "$T/$2.held" &
+	holder[$2]=$!
+	vs_wait 60 test -e "$T/$2.held" || fail "$2 does not get its lock"
+}
+
 was_killed() # NAME DAEMON
 {
 	vs_wait 60 vs_gone "$2" || fail "the daemon of $1 does not stop"
@@ -32,6 +50,8 @@ client_start c 1 supervise
 client_start idle 1 exclusive
 hold "$MNT" single
 hold "$T/c" client
+hold_unlisted "$T/c" threaded
+[ "$(id -u)" != 0 ] || hold_unlisted "$T/c" mapped # only root can follow the links in map_files
 touch "$T/c/other"
 sleep 600 7<"$T/c/other" &
 bystander=$!
@@ -44,7 +64,9 @@ client_await_end idle
 was_killed single "$single"
 was_killed client "$supervisor"
 vs_expect 0 "the stop waits for process" cat "$T/c.err"
-vs_expect 0 "killed process ${holder[client]}," cat "$T/c.err"
+for name in "${!holder[@]}"; do
+	[ "$name" = single ] || vs_expect 0 "killed process ${holder[$name]}," cat "$T/c.err"
+done
 ! vs_gone $bystander || fail "a program without a lock was killed"
 client_holds m1 client.data old
 flock -n "$T/m1/client.lock" true || fail "the lock outlives its mount"
