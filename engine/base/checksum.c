@@ -6,6 +6,8 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#define CACHE_LINE 64u
+
 uint32_t checksum_crc32c_more(uint32_t crc, const void *p, size_t len)
 {
 	const uint8_t *b = p;
@@ -30,14 +32,24 @@ uint64_t checksum_xxh3(const void *p, size_t len)
 	return XXH3_64bits(p, len);
 }
 
+/*
+ * ISA-L reads a block in three short streams, which the processor does not prefetch.  Without help,
+ * data that is not in its cache takes twice as long.
+ */
+uint32_t checksum_block(const void *data, size_t len, size_t off)
+{
+	const uint8_t *p = (const uint8_t *)data + off;
+	const size_t rest = len - off;
+
+	for (size_t at = CHECKSUM_BLOCK; at < rest && at < 2 * CHECKSUM_BLOCK; at += CACHE_LINE)
+		__builtin_prefetch(p + at);
+	return checksum_crc32c(p, rest < CHECKSUM_BLOCK ? rest : CHECKSUM_BLOCK);
+}
+
 void checksum_table(const void *data, size_t len, void *out)
 {
-	const uint8_t *p = data;
 	uint8_t *to = out;
-	size_t n;
 
-	for (; len; len -= n, p += n, to += 4) {
-		n = len < CHECKSUM_BLOCK ? len : CHECKSUM_BLOCK;
-		put_le32(to, checksum_crc32c(p, n));
-	}
+	for (size_t off = 0; off < len; off += CHECKSUM_BLOCK, to += 4)
+		put_le32(to, checksum_block(data, len, off));
 }

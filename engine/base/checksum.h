@@ -29,6 +29,9 @@ static inline uint32_t checksum_blocks(size_t len)
 	return (uint32_t)((len + CHECKSUM_BLOCK - 1) / CHECKSUM_BLOCK);
 }
 
+/* The CRC32C of the block at off, for a caller that goes through the len bytes of data in order. */
+uint32_t checksum_block(const void *data, size_t len, size_t off);
+
 /* One little-endian CRC32C per block of data, checksum_blocks(len) * 4 bytes, to out. */
 void checksum_table(const void *data, size_t len, void *out);
 

@@ -31,12 +31,9 @@ enum vs_err chunk_decode(struct bytes v, struct chunk_record *out)
 
 bool chunk_matches(const uint8_t *buf, uint32_t len, const uint8_t *table)
 {
-	for (uint32_t done = 0; done < len; done += CHECKSUM_BLOCK, table += 4) {
-		uint32_t n = len - done < CHECKSUM_BLOCK ? len - done : CHECKSUM_BLOCK;
-
-		if (checksum_crc32c(buf + done, n) != get_le32(table))
+	for (uint32_t done = 0; done < len; done += CHECKSUM_BLOCK, table += 4)
+		if (checksum_block(buf, len, done) != get_le32(table))
 			return false;
-	}
 	return true;
 }
 
