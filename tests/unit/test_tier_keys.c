@@ -457,6 +457,56 @@ static void every_part_of_a_mixed_pack_reads_back(void **state)
 	}
 }
 
+/* Encode PACK_BYTES of data in the place of their object, and check that they read back. */
+static struct pack_layout encode_in_place(const uint8_t *data, bool keyed)
+{
+	static struct pack p = {.id = {1, 2, {3, 4}},
+				.bytes = PACK_BYTES,
+				.count = 1,
+				.entry = {{{3, 4}, PACK_BYTES}}},
+			   parsed;
+	static uint8_t object[PACK_LEAD_BYTES + PACK_BYTES + PACK_OVERHEAD_MAX], got[PACK_BYTES];
+	const struct pack_encoding how = {6, true, key_a, keyed ? keyring_id(key_a, 0) : 0};
+	const uint8_t *tables[PACK_CHUNKS];
+	struct cipher *opener;
+	size_t len;
+
+	memcpy(object + PACK_LEAD_BYTES, data, PACK_BYTES);
+	ok(pack_encode(&how, &p, object + PACK_LEAD_BYTES, object, &len));
+	ok(pack_trailer_parse(6, &p.id, key_a, (struct pack_tail){object, len, len}, &parsed,
+			      tables));
+	assert_true(chunk_matches(data, PACK_BYTES, tables[0]));
+	ok(pack_opener(6, &p.id, key_a, &p.layout, &opener));
+	if (p.layout.form != PACK_PLAIN)
+		ok(pack_frames_decode(&p.layout, opener, object, 0, got, PACK_BYTES));
+	assert_memory_equal(p.layout.form == PACK_PLAIN ? object : got, data, PACK_BYTES);
+	cipher_free(opener);
+	return p.layout;
+}
+
+static void what_can_shrink_among_random_frames_is_compressed(void **state)
+{
+	enum { FRAME = PACK_FRAME_BYTES, SPARSE = 5, REPEATING = 32, END = 40 };
+	static uint8_t data[PACK_BYTES];
+	struct rnd rnd = rnd_of(1);
+
+	(void)state;
+	for (int keyed = 0; keyed < 2; keyed++) {
+		struct pack_layout l;
+
+		rnd_fill(&rnd, data, PACK_BYTES);
+		assert_int_equal(encode_in_place(data, keyed).form,
+				 keyed ? PACK_ENCRYPTED : PACK_PLAIN);
+		memset(data + (size_t)SPARSE * FRAME + 999, 0, FRAME / 16);
+		for (size_t i = REPEATING; i < END; i++)
+			memcpy(data + i * FRAME, data + i * FRAME + FRAME / 2, FRAME / 2 - 9);
+		l = encode_in_place(data, keyed);
+		for (uint32_t i = 0; i < PACK_FRAMES; i++)
+			assert_int_equal(l.frame[i] + 1 < FRAME,
+					 i == SPARSE || (i >= REPEATING && i < END));
+	}
+}
+
 static int forget_keys(void **state)
 {
 	keys = NULL;
@@ -486,6 +536,7 @@ int main(void)
 		KEY_TEST(a_member_that_crashes_while_it_agrees_starts_with_the_new_key),
 		KEY_TEST(no_pack_is_written_that_a_member_cannot_read),
 		cmocka_unit_test(every_part_of_a_mixed_pack_reads_back),
+		cmocka_unit_test(what_can_shrink_among_random_frames_is_compressed),
 	};
 	char reason[KEYRING_WHY_MAX];
 	int failed;

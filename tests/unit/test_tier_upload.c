@@ -4,16 +4,17 @@
 
 #define PACKS 16u
 #define BUFFERS_MAX 4u
+#define EXTRA_BYTES (PACK_LEAD_BYTES + PACK_OVERHEAD_MAX)
 
 static _Atomic uint32_t buffers;
 
 void *__real_malloc(size_t len);
 void *__wrap_malloc(size_t len);
 
-/* Those with room for the object of a full pack, and perhaps for its data. */
+/* Those with room for the object of a full pack. */
 void *__wrap_malloc(size_t len)
 {
-	buffers += len >= PACK_OVERHEAD_MAX + 3 * VALUE && len <= PACK_OVERHEAD_MAX + 6 * VALUE;
+	buffers += len == EXTRA_BYTES + 3 * VALUE;
 	return __real_malloc(len);
 }
 

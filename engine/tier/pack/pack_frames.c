@@ -8,6 +8,8 @@
 
 #define LEVEL 3
 #define SAVING_DIVISOR 32u /* a frame is compressed if that saves this fraction of it */
+#define SAMPLE_STEP 17u    /* bytes; a prime, so that it meets every field of a table */
+#define TRIAL_FRAMES 16u   /* one in so many is compressed however it looks */
 
 static uint32_t frame_count(uint32_t data_bytes)
 {
@@ -56,11 +58,28 @@ struct pack_span pack_frames_span(const struct pack_layout *l, uint32_t off, uin
 	return s;
 }
 
-/* Write one frame to out, and its length without the tag to *len. */
+/*
+ * Whether all byte values are about equally frequent in a sample, by the chi-squared test.  Random
+ * data gives 255 with a deviation of 23.  Enough text to be worth compressing gives over 330.
+ */
+static bool looks_random(struct bytes data)
+{
+	const uint8_t *p = data.p;
+	uint32_t count[256] = {0};
+	uint64_t samples = 0, squares = 0;
+
+	for (size_t at = 0; at < data.len; at += SAMPLE_STEP, samples++)
+		count[p[at]]++;
+	for (uint32_t value = 0; value < 256; value++)
+		squares += (uint64_t)count[value] * count[value];
+	return 256 * squares < samples * (samples + 330);
+}
+
+/* Write one frame to out, and its length without the tag to *len.  zstd NULL: do not compress. */
 static enum vs_err encode_frame(ZSTD_CCtx *zstd, struct cipher *sealer, struct bytes data,
 				uint8_t *out, size_t *len)
 {
-	*len = ZSTD_compressCCtx(zstd, out, data.len, data.p, data.len, LEVEL);
+	*len = zstd ? ZSTD_compressCCtx(zstd, out, data.len, data.p, data.len, LEVEL) : data.len;
 	if (ZSTD_getErrorCode(*len) == ZSTD_error_memory_allocation)
 		return VS_ERR_NOMEM;
 	if (!ZSTD_isError(*len) && *len < data.len - data.len / SAVING_DIVISOR)
@@ -70,6 +89,13 @@ static enum vs_err encode_frame(ZSTD_CCtx *zstd, struct cipher *sealer, struct b
 		return cipher_seal(sealer, data, false, out);
 	memcpy(out, data.p, data.len);
 	return VS_OK;
+}
+
+/* No sample shows that random data repeats itself, so a success is always followed by a trial. */
+static bool may_shrink(const struct pack_layout *l, uint32_t i, struct bytes data)
+{
+	return i % TRIAL_FRAMES == 0 || l->frame[i - 1] + 1u < PACK_FRAME_BYTES ||
+	       data.len < PACK_FRAME_BYTES || !looks_random(data);
 }
 
 enum vs_err pack_frames_encode(struct bytes data, struct cipher *sealer, uint8_t *body,
@@ -83,32 +109,37 @@ enum vs_err pack_frames_encode(struct bytes data, struct cipher *sealer, uint8_t
 	l->form = sealer ? PACK_ENCRYPTED : PACK_PLAIN;
 	l->data_bytes = (uint32_t)data.len;
 	for (uint32_t i = 0; !err && i < frame_count(l->data_bytes); i++) {
+		const struct bytes frame = bytes_of(next, data_len(l, i));
 		size_t len;
 
-		err = encode_frame(zstd, sealer, bytes_of(next, data_len(l, i)), body, &len);
+		err = encode_frame(may_shrink(l, i, frame) ? zstd : NULL, sealer, frame, body,
+				   &len);
 		if (err)
 			break;
-		if (!sealer && len < data_len(l, i))
+		if (!sealer && len < frame.len)
 			l->form = PACK_FRAMED;
 		l->frame[i] = (uint16_t)(len - 1);
-		next += data_len(l, i);
+		next += frame.len;
 		body += stored_len(l, i);
 	}
 	ZSTD_freeCCtx(zstd);
 	return err;
 }
 
-/* The data of a frame: in place, or in scratch.  NULL: the frame is damaged. */
-static const uint8_t *decode_frame(const struct pack_layout *l, uint32_t i, struct cipher *opener,
-				   ZSTD_DCtx *zstd, uint8_t *frame, uint8_t *scratch)
+/* Write the data of a frame to out.  False: the frame is damaged. */
+static bool decode_frame(const struct pack_layout *l, uint32_t i, struct cipher *opener,
+			 ZSTD_DCtx *zstd, uint8_t *frame, uint8_t *out)
 {
 	const uint32_t len = l->frame[i] + 1u, wanted = data_len(l, i);
+	const struct bytes stored = bytes_of(frame, stored_len(l, i));
 
-	if (opener && cipher_open(opener, i, bytes_of(frame, stored_len(l, i)), false, frame))
-		return NULL;
-	if (len == wanted)
-		return frame;
-	return ZSTD_decompressDCtx(zstd, scratch, wanted, frame, len) == wanted ? scratch : NULL;
+	if (opener && cipher_open(opener, i, stored, false, len == wanted ? out : frame))
+		return false;
+	if (len < wanted)
+		return ZSTD_decompressDCtx(zstd, out, wanted, frame, len) == wanted;
+	if (!opener)
+		memcpy(out, frame, len);
+	return true;
 }
 
 enum vs_err pack_frames_decode(const struct pack_layout *l, struct cipher *opener, uint8_t *frames,
@@ -120,14 +151,14 @@ enum vs_err pack_frames_decode(const struct pack_layout *l, struct cipher *opene
 
 	vs_assert(l->form == (opener ? PACK_ENCRYPTED : PACK_FRAMED));
 	for (uint32_t i = off / PACK_FRAME_BYTES, done = 0; !err && done < len; i++) {
-		const uint8_t *data = decode_frame(l, i, opener, zstd, frames, scratch);
-		uint32_t skip = (off + done) % PACK_FRAME_BYTES, part = data_len(l, i) - skip;
+		const uint32_t skip = (off + done) % PACK_FRAME_BYTES, rest = data_len(l, i) - skip;
+		const uint32_t part = rest < len - done ? rest : len - done;
+		const bool is_whole = part == data_len(l, i);
 
-		part = part < len - done ? part : len - done;
-		if (data)
-			memcpy(out + done, data + skip, part);
-		else
+		if (!decode_frame(l, i, opener, zstd, frames, is_whole ? out + done : scratch))
 			memset(out + done, 0, part);
+		else if (!is_whole)
+			memcpy(out + done, scratch + skip, part);
 		done += part;
 		frames += stored_len(l, i);
 	}

@@ -20,6 +20,8 @@
 #define PACK_FRAMES (PACK_BYTES / PACK_FRAME_BYTES)
 #define PACK_TABLE_MAX (4 + 2 * PACK_FRAMES)
 #define PACK_BODY_MAX (PACK_BYTES + PACK_FRAMES * CIPHER_TAG_LEN)
+/* Data that lies so far into its own body is read before the frames overwrite it. */
+#define PACK_LEAD_BYTES (PACK_FRAME_BYTES + PACK_FRAMES * CIPHER_TAG_LEN)
 
 /* The values are the flags of the footer: 1 for frames, 2 for encryption. */
 enum pack_form { PACK_PLAIN = 0, PACK_FRAMED = 1, PACK_ENCRYPTED = 3 };

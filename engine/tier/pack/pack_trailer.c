@@ -2,6 +2,8 @@
 
 #include "engine/base/assert.h"
 
+#include <stdlib.h>
+
 #define VERSION 1u
 #define MAGIC "VSPACK\0"
 #define CRC_OFF 36u
@@ -34,14 +36,14 @@ static void write_footer(struct writer *w, uint64_t tier, const struct pack *p)
 }
 
 /* object holds the body. */
-static enum vs_err append_trailer(uint64_t tier, const struct pack *p, const uint8_t *data,
+static enum vs_err append_trailer(uint64_t tier, const struct pack *p, struct bytes chunks,
 				  struct cipher *sealer, uint8_t *object, size_t *object_len)
 {
 	struct writer w = writer_of(object + pack_body_bytes(p), PACK_TRAILER_MAX);
 
 	if (p->layout.form != PACK_PLAIN)
 		pack_table_write(&w, &p->layout);
-	write_chunks(&w, p, data);
+	writer_bytes(&w, chunks.p, chunks.len);
 	if (sealer) {
 		enum vs_err err = cipher_seal(sealer, bytes_of(w.p, w.len), true, w.p);
 
@@ -60,23 +62,29 @@ enum vs_err pack_encode(const struct pack_encoding *how, struct pack *p, const u
 			uint8_t *object, size_t *object_len)
 {
 	char name[PACK_NAME_MAX];
+	struct writer chunks = writer_of(malloc(PACK_TRAILER_MAX), PACK_TRAILER_MAX);
 	struct cipher *sealer = NULL;
 	enum vs_err err = VS_OK;
 
 	vs_assert(p->count && p->count <= PACK_CHUNKS && p->bytes <= PACK_BYTES);
 	vs_assert(how->framed || !how->key_id);
+	if (!chunks.p)
+		return VS_ERR_NOMEM;
+	write_chunks(&chunks, p, data); /* while the data is there */
 	p->layout = (struct pack_layout){.form = PACK_PLAIN};
 	pack_name(how->tier, &p->id, name);
 	if (how->key_id)
 		err = cipher_new_sealer(how->keys, how->key_id, bytes_text(name), p->layout.header,
 					&sealer);
 	if (!how->framed)
-		memcpy(object, data, p->bytes);
+		memmove(object, data, p->bytes);
 	else if (!err)
 		err = pack_frames_encode(bytes_of(data, p->bytes), sealer, object, &p->layout);
 	if (!err)
-		err = append_trailer(how->tier, p, data, sealer, object, object_len);
+		err = append_trailer(how->tier, p, bytes_of(chunks.p, chunks.len), sealer, object,
+				     object_len);
 	cipher_free(sealer);
+	free(chunks.p);
 	return err;
 }
 

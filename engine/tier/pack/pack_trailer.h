@@ -40,7 +40,8 @@ struct pack_encoding {
 
 /*
  * Make the object of p, whose chunks are in data, and set p->layout.  object has space for
- * p->bytes + PACK_OVERHEAD_MAX.  VS_ERR_NO_KEY, _NOMEM.
+ * p->bytes + PACK_OVERHEAD_MAX.  data may be object + PACK_LEAD_BYTES, and is then overwritten.
+ * VS_ERR_NO_KEY, _NOMEM.
  */
 enum vs_err VS_MUST_USE pack_encode(const struct pack_encoding *how, struct pack *p,
 				    const uint8_t *data, uint8_t *object, size_t *object_len);

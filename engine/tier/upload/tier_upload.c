@@ -27,8 +27,7 @@ struct upload {
 	const struct pack *replaces; /* or NULL, and it covers the chunks in [from, to) */
 	uint32_t replaced;           /* how many */
 	struct chunk_id from, to;
-	/* For the data and then the object.  It serves the next pack too, as new pages are costly.
-	 */
+	/* The object replaces the data here.  It serves the next pack too: new pages are costly. */
 	uint8_t *memory;
 	uint32_t data_cap;
 	uint8_t *object; /* until it is verified */
@@ -87,7 +86,7 @@ static enum vs_err reserve_memory(struct upload *u)
 	if (u->memory && u->pack.bytes <= u->data_cap)
 		return VS_OK;
 	free_memory(u);
-	u->memory = malloc(2 * (size_t)cap + PACK_OVERHEAD_MAX);
+	u->memory = malloc((size_t)cap + PACK_LEAD_BYTES + PACK_OVERHEAD_MAX);
 	u->data_cap = cap;
 	return u->memory ? VS_OK : VS_ERR_NOMEM;
 }
@@ -98,13 +97,13 @@ static enum vs_err build(struct upload *u)
 	enum vs_err err = reserve_memory(u);
 
 	if (!err)
-		err = fill(u, u->memory);
+		err = fill(u, u->memory + PACK_LEAD_BYTES);
 	if (err || !u->pack.count)
 		return err;
 	u->pack.id.first = u->pack.entry[0].id;
 	u->pack.id.nonce = tier_random(u->t);
-	u->object = u->memory + u->data_cap;
-	return pack_encode(&u->how, &u->pack, u->memory, u->object, &u->len);
+	u->object = u->memory;
+	return pack_encode(&u->how, &u->pack, u->memory + PACK_LEAD_BYTES, u->object, &u->len);
 }
 
 /* The packs that it replaces may be the only copy, so the server's word is not enough. */
