@@ -288,6 +288,20 @@ static int next_piece(const struct iovec *iov, int n, size_t skip, struct iovec 
 	return k;
 }
 
+/*
+ * Have the device begin with each stretch that a write completes, so that it works while the writer
+ * does.  This takes no error away from the next sync.
+ */
+static void write_behind(const struct env_file *f, uint64_t off, uint64_t len)
+{
+	const uint64_t from = off - off % ENV_BACKGROUND_BYTES;
+	const uint64_t to = off + len - (off + len) % ENV_BACKGROUND_BYTES;
+
+	if (from < to)
+		(void)sync_file_range(f->fd, (off_t)from, (off_t)(to - from),
+				      SYNC_FILE_RANGE_WRITE);
+}
+
 static enum vs_err posix_pwritev(struct env_file *f, const struct iovec *iov, int n, uint64_t off)
 {
 	struct iovec piece[IOV_PIECE];
@@ -310,6 +324,7 @@ static enum vs_err posix_pwritev(struct env_file *f, const struct iovec *iov, in
 			return io_err_of(errno, VS_ERR_IO_WRITE);
 		if (put == 0)
 			return VS_ERR_IO_WRITE;
+		write_behind(f, off, (size_t)put);
 		off += (size_t)put;
 		while (put) {
 			size_t step;

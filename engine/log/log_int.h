@@ -171,7 +171,7 @@ struct log {
 
 	bool value_busy;
 	struct segment *value; /* the value segment being filled */
-	uint32_t value_tail, value_crc;
+	uint32_t value_tail, value_crc, value_unsynced;
 	struct segment_list value_dirty;
 	uint8_t *value_buf; /* owned by who set value_busy */
 

@@ -2,6 +2,9 @@
 
 #include "engine/log/log_int.h"
 
+/* The env keeps a copy of what is unsynced.  So much reuses its memory, and is synced quickly. */
+#define UNSYNCED_BYTES (4 * ENV_BACKGROUND_BYTES)
+
 static void value_begin(struct log *l) REQUIRES(l->mutex)
 {
 	while (l->value_busy)
@@ -114,10 +117,25 @@ static enum vs_err value_put(struct log *l, struct bytes meta, const void *data,
 		return err;
 	}
 	l->stats.bytes_written += record_align(end) - tail;
+	l->value_unsynced += end - tail;
 	l->value_tail = s->info.used_bytes = end;
 	l->value_crc = r.header_crc;
 	*out = (struct log_place){s->info.id, tail + head};
 	return VS_OK;
+}
+
+static enum vs_err value_sync(struct log *l) REQUIRES(l->mutex)
+{
+	enum vs_err err;
+
+	/* what is durable is not written again (E21) */
+	if (l->value)
+		l->value_tail = l->value->cut = record_align(l->value_tail);
+	l->value_unsynced = 0;
+	err = segment_sync_all(l, &l->value_dirty);
+	if (err)
+		log_stop(l, err);
+	return err;
 }
 
 enum vs_err log_value_append(struct log *l, struct bytes meta, const void *data, uint32_t len,
@@ -135,6 +153,8 @@ enum vs_err log_value_append(struct log *l, struct bytes meta, const void *data,
 	value_begin(l);
 	if (l->stopped)
 		err = VS_ERR_STOPPED;
+	if (!err && l->value_unsynced >= UNSYNCED_BYTES)
+		err = value_sync(l);
 	/* the last spare is the log's: without it nothing could be deleted any more (F84) */
 	if (!err && !value_fits(l, need))
 		err = value_roll(l, 1);
@@ -183,15 +203,7 @@ enum vs_err log_value_sync(struct log *l)
 
 	mutex_lock(&l->mutex);
 	value_begin(l);
-	err = l->stopped ? VS_ERR_STOPPED : VS_OK;
-	if (!err) {
-		/* what is durable is not written again (E21) */
-		if (l->value)
-			l->value_tail = l->value->cut = record_align(l->value_tail);
-		err = segment_sync_all(l, &l->value_dirty);
-		if (err)
-			log_stop(l, err);
-	}
+	err = l->stopped ? VS_ERR_STOPPED : value_sync(l);
 	value_end(l);
 	mutex_unlock(&l->mutex);
 	return err;

@@ -10,6 +10,7 @@
  * goes to the local disk only after a user has read from it, and only if it has whole chunks.
  */
 #include "engine/base/clock.h"
+#include "engine/base/shared.h"
 #include "engine/base/thread_pool.h"
 #include "engine/tier/pack/pack_trailer.h"
 #include "engine/tier/tier_int.h"
@@ -45,7 +46,7 @@ struct slot {
 
 struct downloads {
 	struct tier *t;
-	uint32_t slot_bytes, slots;
+	uint32_t slots;
 	/* The kernel repeats a failed read, which should not take the whole timeout again. */
 	_Atomic uint64_t outage_until_ms;
 	_Atomic uint64_t gave_up_ms; /* when a reader's timeout last ran out */
@@ -127,19 +128,17 @@ static void load_slot(struct downloads *d, struct slot *s) REQUIRES(d->mutex)
 
 	s->state = LOADING;
 	mutex_unlock(&d->mutex);
-	if (s->range.bytes > d->slot_bytes) { /* a larger chunk of another member */
-		free(s->data);
-		s->data = malloc(STORE_CHUNK_MAX);
-	} else if (!s->data) {
-		s->data = malloc(d->slot_bytes);
-	}
+	shared_free(s->data); /* the env may still keep it, as an unsynced write */
+	s->data = s->range.bytes <= STORE_CHUNK_MAX ? malloc(s->range.bytes) : NULL;
 	if (s->range.bytes > STORE_CHUNK_MAX)
 		err = VS_ERR_CORRUPT_VALUE;
 	else if (s->data)
 		err = tier_read_pack(d->t, &s->range.pack, &s->range.layout, s->range.off, s->data,
 				     s->range.bytes);
-	if (!err)
+	if (!err) {
+		(void)shared_publish(s->data, s->range.bytes);
 		d->outage_until_ms = 0;
+	}
 	mutex_lock(&d->mutex);
 	s->err = err == VS_ERR_NOENT ? VS_ERR_CORRUPT_CHUNK : err;
 	s->state = DONE;
@@ -581,13 +580,13 @@ enum vs_err tier_load(struct tier *t, struct chunk_id id, void *buf, uint32_t le
 
 enum vs_err downloads_new(struct tier *t)
 {
+	const uint32_t chunk_bytes = t->store->chunk_bytes;
 	struct downloads *d = calloc(1, sizeof *d);
 
 	if (!d)
 		return VS_ERR_NOMEM;
 	d->t = t;
-	d->slot_bytes = t->store->chunk_bytes > RANGE_BYTES ? t->store->chunk_bytes : RANGE_BYTES;
-	d->slots = SLOTS * RANGE_BYTES / d->slot_bytes;
+	d->slots = chunk_bytes > RANGE_BYTES ? SLOTS * RANGE_BYTES / chunk_bytes : SLOTS;
 	mutex_init(&d->mutex);
 	cond_init(&d->work);
 	cond_init(&d->done);
@@ -632,7 +631,7 @@ void downloads_join(struct downloads *d)
 void downloads_free(struct downloads *d)
 {
 	for (uint32_t i = 0; i < d->slots; i++)
-		free(d->slot[i].data);
+		shared_free(d->slot[i].data);
 	cond_fini(&d->done);
 	cond_fini(&d->work);
 	mutex_fini(&d->mutex);
