@@ -155,6 +155,9 @@ enum vs_err log_reread(struct log *l, uint64_t segment)
 	mutex_lock(&l->mutex);
 	s = segment_find(l, segment);
 	err = s ? segment_pin(l, s) : VS_ERR_STALE;
+	/* A scrub follows.  Direct reads would get no read-ahead, and repeat those of its walk. */
+	if (!err)
+		s->cold_bytes = 0;
 	mutex_unlock(&l->mutex);
 	if (err)
 		return err;

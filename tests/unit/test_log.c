@@ -460,6 +460,30 @@ static void only_the_first_scan_of_old_data_bypasses_the_page_cache(void **state
 	ok(rig_restart(r, ENV_MEM_LOSE, 1));
 	assert_int_equal(direct_reads_after(r, 65536, 1), 0);
 	assert_int_equal(direct_reads_after(r, 300000, 5), 2);
+	ok(rig_restart(r, ENV_MEM_LOSE, 1));
+	ok(log_reread(r->l, r->rec[1].place.segment));
+	assert_int_equal(direct_reads_after(r, 300000, 1), 2);
+	rig_free(r);
+}
+
+static void moved_data_is_synced_as_it_goes(void **state)
+{
+	static uint8_t data[1u << 20], table[sizeof data / CHECKSUM_BLOCK * 4];
+	struct rig *r = rig_new(1);
+	struct env_mem_stats before, after;
+	struct log_place place;
+
+	(void)state;
+	r->config.segment_bytes = 24u << 20;
+	ok(rig_create(r));
+	ok(log_prepare(r->l));
+	checksum_table(data, sizeof data, table);
+	ok(log_value_append(r->l, bytes_of(NULL, 0), data, sizeof data, table, &place));
+	assert_true(env_mem_stats(r->m, NULL, &before));
+	for (unsigned n = 0; n < 20; n++)
+		ok(log_value_append(r->l, bytes_of(NULL, 0), data, sizeof data, table, &place));
+	assert_true(env_mem_stats(r->m, NULL, &after));
+	assert_int_equal(after.syncs - before.syncs, 2);
 	rig_free(r);
 }
 
@@ -514,6 +538,7 @@ int main(void)
 		cmocka_unit_test(small_syncs_write_zeros_ahead),
 		cmocka_unit_test(only_a_fast_stream_leaves_the_page_cache),
 		cmocka_unit_test(only_the_first_scan_of_old_data_bypasses_the_page_cache),
+		cmocka_unit_test(moved_data_is_synced_as_it_goes),
 		cmocka_unit_test(a_recycled_segment_gets_no_zeros),
 		cmocka_unit_test(preparing_a_segment_writes_only_its_header),
 		cmocka_unit_test(recycle_F50_E22_E26),
