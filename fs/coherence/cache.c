@@ -66,6 +66,17 @@ void cache_end_changes(struct fs *fs, bool succeeds)
 		grants_end_changes(fs->coherence->grants, succeeds);
 }
 
+bool cache_want_renewal(struct fs *fs, uint64_t dir)
+{
+	return fs->coherence->grants &&
+	       grants_want_renewal(fs->coherence->grants, fs_now_ms(fs), dir);
+}
+
+void cache_end_renewal(struct fs *fs, uint64_t dir, uint32_t reader)
+{
+	grants_end_renewal(fs->coherence->grants, dir, reader);
+}
+
 void cache_answered(struct fs *fs, bool kernel_drops, uint32_t caller)
 {
 	if (fs->coherence->grants)

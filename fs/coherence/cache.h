@@ -64,10 +64,12 @@ void cache_note_found(struct fs *fs, const struct vfs_attr *a);
 /* The call has just made object *a under that name.  Set a->grant, if it is delegated. */
 void cache_grant_created(struct fs *fs, const struct vfs_call *c, uint64_t dir, struct bytes name,
 			 struct vfs_attr *a);
-/* See grants_note_request, grants_begin_change, grants_end_changes and grants_answered. */
+/* See the functions of the same names in grant.h. */
 void cache_note_request(struct fs *fs, uint64_t id, uint32_t caller);
 void cache_begin_change(struct fs *fs, uint64_t dir, uint32_t view, uint32_t caller);
 void cache_end_changes(struct fs *fs, bool succeeds);
+bool cache_want_renewal(struct fs *fs, uint64_t dir);
+void cache_end_renewal(struct fs *fs, uint64_t dir, uint32_t reader);
 void cache_answered(struct fs *fs, bool kernel_drops, uint32_t caller);
 
 /* On a single node under a supervisor, whose worker may die before the kernel hears of a change. */

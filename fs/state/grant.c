@@ -8,6 +8,7 @@
 #define FENCES 64u
 #define CHANGES 64u
 #define BIRTHS 1021u
+#define RENEWAL_RECALLS 8u
 #define ANY_READER UINT32_MAX
 #define SHARED_DIRS 1024u
 #define SHARED_MS 30000u    /* after a fence that only time could end, no names are granted there */
@@ -65,6 +66,7 @@ struct grants {
 	uint32_t change_count;
 	struct change change[CHANGES];
 	struct birth birth[BIRTHS];
+	uint64_t changed_dir, recall_count; /* of the last changes that all recalled it */
 	uint64_t shared_ms[SHARED_DIRS], shared_all_ms;
 	struct slot slot[SLOTS];
 };
@@ -280,6 +282,31 @@ void grants_end_changes(struct grants *g, bool succeeds)
 		else
 			recall_directory(g, c);
 	}
+	mutex_unlock(&g->mutex);
+}
+
+/* Older kernels forget the permissions too, so renewals become rarer while they do not help. */
+bool grants_want_renewal(struct grants *g, uint64_t now, uint64_t dir)
+{
+	const struct slot *s = slot_of(g, dir);
+	uint64_t count = 0;
+
+	mutex_lock(&g->mutex);
+	if (g->changed_dir == dir && s->id == dir && now >= s->attr_ms &&
+	    !is_fenced(g, now, dir, 0))
+		count = g->recall_count + 1;
+	g->changed_dir = dir;
+	g->recall_count = count;
+	mutex_unlock(&g->mutex);
+	return count >= RENEWAL_RECALLS && !(count & (count - 1));
+}
+
+void grants_end_renewal(struct grants *g, uint64_t dir, uint32_t reader)
+{
+	struct slot *s = slot_of(g, dir);
+
+	mutex_lock(&g->mutex);
+	s->has_times &= s->id != dir || s->reader != reader;
 	mutex_unlock(&g->mutex);
 }
 

@@ -12,6 +12,8 @@
  * the next grant.  The first one needs it only if somebody else can see that change before its call
  * returns.  While all its objects are delegated, the recall is therefore *deferred*: it is due
  * before another thread uses what it has read, and before a delegation ends.
+ * Without a delegation, each change would recall what the kernel has asked for since the last one.
+ * A *renewal* ends that: the kernel gets the new attributes between a change and its reply.
  *
  * A notification does not void the reply that creates an inode either (fuse_iget).  So its grant
  * can be recalled only after a request for that inode, or the next change in its directory.
@@ -79,6 +81,10 @@ void grants_note_request(struct grants *g, uint64_t id, uint32_t caller);
 void grants_begin_change(struct grants *g, uint64_t dir, uint32_t caller);
 /* End all that it has begun.  Call before the reply.  A failed call may still take effect. */
 void grants_end_changes(struct grants *g, bool succeeds);
+/* Call after a change in dir has succeeded. */
+bool grants_want_renewal(struct grants *g, uint64_t now, uint64_t dir);
+/* The kernel has processed a grant of dir to `reader`, and the reply to a change there follows. */
+void grants_end_renewal(struct grants *g, uint64_t dir, uint32_t reader);
 bool grants_has_deferred(const struct grants *g);
 /* Make the deferred recalls, with `own` also those of this thread's change.  g may be NULL. */
 void grants_recall_deferred(struct grants *g, bool own);

@@ -120,6 +120,47 @@ static void without_a_delegation_it_is_recalled(void **state)
 	assert_false(is_cached());
 }
 
+/* `other` asks between the renewal and the reply, unless it is 0. */
+static void renew(uint32_t other)
+{
+	enum { OWN_THREAD = 200 };
+
+	g->c.of_program = false; /* which takes no delegation */
+	do {
+		assert_true(names < NAMES);
+		cover(g, mount, dir);
+		get_attributes(CALLER);
+		(void)serve_mkdir(true);
+		assert_false(is_cached());
+	} while (!cache_want_renewal(fs, dir));
+	cover(g, mount, dir);
+	get_attributes(OWN_THREAD);
+	if (other)
+		get_attributes(other);
+	cache_end_renewal(fs, dir, OWN_THREAD);
+	assert_true(is_cached());
+}
+
+static void after_a_renewal_only_another_mount_recalls_it(void **state)
+{
+	(void)state;
+	renew(0);
+	(void)serve_mkdir(true);
+	assert_true(is_cached());
+	assert_false(cache_want_renewal(fs, dir));
+	OK(vfs_make(g->fs[B], &g->c, dir, bytes_text("other"), S_IFDIR | 0755, 0,
+		    &(struct vfs_attr){0}));
+	assert_int_equal(cached.until_ms, 0);
+}
+
+static void a_reply_to_another_thread_spoils_a_renewal(void **state)
+{
+	(void)state;
+	renew(OTHER_CALLER);
+	(void)serve_mkdir(true);
+	assert_false(is_cached());
+}
+
 static void it_is_recalled_before_another_mount_sees_the_change(void **state)
 {
 	uint64_t until_ms;
@@ -274,6 +315,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		ON_BOTH(a_burst_of_names_asks_once_for_their_directory),
 		ON_BOTH(without_a_delegation_it_is_recalled),
+		ON_BOTH(after_a_renewal_only_another_mount_recalls_it),
+		ON_BOTH(a_reply_to_another_thread_spoils_a_renewal),
 		ON_BOTH(it_is_recalled_before_another_mount_sees_the_change),
 		ON_BOTH(it_is_recalled_before_another_thread_sees_the_change),
 		ON_BOTH(a_reply_to_another_thread_is_voided),

@@ -41,6 +41,14 @@ for n in range(1, 20):
     expect("entries", os.stat(top).st_size, 6 + 2 * n)
     expect("a later mtime", os.stat(top).st_mtime_ns > before.st_mtime_ns, True)
 
+os.mkdir(f"{there}/names")
+for n in range(1, 16):  # by default without a delegation, and with a renewal in the later rounds
+    for m in range(n):
+        os.mkdir(f"{here}/names/{n}.{m}")
+    expect("links after several changes", os.stat(f"{here}/names").st_nlink, 2 + n * (n + 1) // 2)
+    os.chmod(f"{there}/names", 0o700 + n)
+    expect("their mode", os.stat(f"{here}/names").st_mode & 0o777, 0o700 + n)
+
 with open(burst("append") + "/log", "ab") as f:
     with open(f"{there}/append/log", "ab") as other:
         other.write(b"line")
