@@ -41,6 +41,12 @@ static uint64_t find(struct fs *fs, uint64_t dir, const char *name)
 	return object_lookup(fs->keys, dir, bytes_text(name), &e) ? 0 : e.object;
 }
 
+static bool is_held_elsewhere(struct fs *fs, uint64_t id)
+{
+	return id && (delegation_is_foreign(fs, id) ||
+		      capability_is_held(fs, id, RIGHTS_OF_OWNERS | RIGHTS_OF_USERS));
+}
+
 static struct held_operands foreign_operands(const struct fuse_glue *g, const struct rawreq *raw,
 					     const char *arg)
 {
@@ -59,15 +65,13 @@ static struct held_operands foreign_operands(const struct fuse_glue *g, const st
 	} else if (raw->opcode == FUSE_LOOKUP || locks_directory(raw)) {
 		o.id[0] = find(g->fs, raw->inode, arg);
 	}
+	/* A lookup takes the claim of its file, under which another request may wait for a holder.
+	 */
 	for (uint32_t n = 0; n < HELD_OPERANDS; n++)
-		o.id[n] = delegation_is_foreign(g->fs, o.id[n]) ? o.id[n] : 0;
+		if (raw->opcode == FUSE_LOOKUP ? !is_held_elsewhere(g->fs, o.id[n])
+					       : !delegation_is_foreign(g->fs, o.id[n]))
+			o.id[n] = 0;
 	return o;
-}
-
-static bool is_held_elsewhere(struct fs *fs, uint64_t id)
-{
-	return id && (delegation_is_foreign(fs, id) ||
-		      capability_is_held(fs, id, RIGHTS_OF_OWNERS | RIGHTS_OF_USERS));
 }
 
 /* --- beginning a call again --- */

@@ -8,7 +8,8 @@
  * If the holder of a delegation is silent, these get ESTALE, and the kernel begins the call again
  * (retry_estale).  Its check of the directory's permissions precedes the lock, so that GETATTR
  * waits instead.  The kernel repeats a call only once, and names no caller in another PID
- * namespace. In those cases the request itself waits.
+ * namespace.  It checks a directory that moves to another parent under the locks (vfs_rename).  In
+ * those cases a request waits with the lock.
  *
  * Thread rule: thread-safe.
  */
@@ -20,7 +21,7 @@
 #define HELD_RETRIES 256u
 #define HELD_OPERANDS 2u
 
-/* The objects of a request beside its own that are delegated to other mounts; or 0. */
+/* The objects of a request beside its own that other mounts hold; or 0. */
 struct held_operands {
 	uint64_t id[HELD_OPERANDS];
 };

@@ -44,8 +44,6 @@ enum vs_err VS_MUST_USE resume_suspend(struct fs *fs);
 
 struct resume_report {
 	uint32_t files, lost; /* handles */
-	uint32_t stale_count;
-	struct ledger_entry **stale; /* all LEDGER_STALE; the caller frees the array */
 };
 
 /*
