@@ -10,7 +10,6 @@
 #include "fs/ops/vfs.h"
 #include "fs/ops/writeback.h"
 #include "fs/record/delegation.h"
-#include "fs/record/quota.h"
 #include "fs/record/space.h"
 #include "fs/state/audience.h"
 
@@ -189,11 +188,6 @@ enum vs_err files_read(struct fs *fs, struct vfs_handle *h, uint64_t off, void *
 enum vs_err files_await_space(struct fs *fs, size_t len)
 {
 	return space_check(fs, len);
-}
-
-enum vs_err files_check_quota(struct fs *fs, uint64_t dir, uint64_t old, uint64_t len)
-{
-	return quota_check_replacement(fs, dir, old, len);
 }
 
 enum vs_err files_write(struct fs *fs, const struct files_user *user, struct vfs_handle *h,

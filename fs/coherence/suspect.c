@@ -2,13 +2,6 @@
 
 #include "fs/coherence/coherence_int.h"
 
-/* A list has no reference: the handles have one until suspect_forget. */
-static void enlist(struct suspects *s, struct inode *i, enum suspicion kind) REQUIRES(s->mutex)
-{
-	if (i->readable_handles && !i->suspect[kind].le_prev)
-		LIST_INSERT_HEAD(&s->list[kind], i, suspect[kind]);
-}
-
 static void unlist(struct inode *i, enum suspicion kind)
 {
 	if (i->suspect[kind].le_prev)
@@ -21,7 +14,9 @@ void suspect_add(struct fs *fs, struct inode *i, enum suspicion kind)
 	struct suspects *s = &fs->coherence->suspects;
 
 	mutex_lock(&s->mutex);
-	enlist(s, i, kind);
+	/* A list has no reference: the handles have one until suspect_forget. */
+	if (i->readable_handles && !i->suspect[kind].le_prev)
+		LIST_INSERT_HEAD(&s->list[kind], i, suspect[kind]);
 	mutex_unlock(&s->mutex);
 }
 

@@ -137,7 +137,7 @@ static enum vs_err VS_MUST_USE find_content(struct fs *fs, struct compactor *c,
 	c->window.content = o->content;
 	if (!i)
 		return err;
-	if (inode_draft(i) && inode_claim_soon(&fs->table, i)) {
+	if (inode_draft(i) && inode_try_claim(&fs->table, i, CLAIM_SOON_MS)) {
 		err = rewrite_content(fs, i, &c->window.content);
 		inode_unclaim(&fs->table, i);
 	} else if (inode_draft(i)) {
@@ -259,7 +259,7 @@ static enum vs_err VS_MUST_USE rewrite(struct fs *fs, struct compactor *c)
 	if (err)
 		return err;
 	for (uint32_t n = 0; n < CLAIM_ATTEMPTS && !is_claimed; n++)
-		is_claimed = inode_claim_soon(&fs->table, i);
+		is_claimed = inode_try_claim(&fs->table, i, CLAIM_SOON_MS);
 	err = is_claimed ? window_rewrite(fs, i, &c->window) : VS_ERR_BUSY;
 	if (is_claimed)
 		inode_unclaim(&fs->table, i);

@@ -3,16 +3,6 @@
 #include "fs/state/acl.h"
 #include "fs/state/audience.h"
 
-struct vfs_call vfs_call_of(const struct files_user *user)
-{
-	return (struct vfs_call){.uid = user->uid,
-				 .gid = user->gid,
-				 .umask = user->umask,
-				 .in_group = user->in_group,
-				 .has_given_up = user->has_given_up,
-				 .caller = user->caller};
-}
-
 static bool is_member(const void *call, uint32_t gid)
 {
 	return attr_in_group(call, gid);

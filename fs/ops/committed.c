@@ -50,31 +50,11 @@ enum vs_err files_find(struct fs *fs, uint64_t dir, struct bytes name, struct fi
 	return err ? err : VS_ERR_NOENT;
 }
 
-struct next_name {
-	struct vfs_name name;
-	enum vs_err err;
-};
-
-static bool take_name(void *arg, struct bytes key, struct bytes value)
-{
-	struct next_name *next = arg;
-	struct bytes name = key_name(key);
-	struct object_entry e;
-
-	next->err = name.len && name.len <= KEY_NAME_MAX ? object_entry_decode(value, &e)
-							 : VS_ERR_CORRUPT_VALUE;
-	if (next->err)
-		return false;
-	next->name.id = e.object;
-	next->name.is_dir = e.type == S_IFDIR >> 12;
-	next->name.len = (uint8_t)name.len;
-	memcpy(next->name.text, name.p, name.len);
-	return false;
-}
-
 enum vs_err files_next_name(struct fs *fs, uint64_t dir, struct bytes from, struct vfs_name *out)
 {
-	struct next_name next = {.err = VS_ERR_END};
+	struct object_entry e;
+	struct key_pair pair;
+	struct bytes name;
 	struct key prefix, first;
 	enum vs_err err;
 
@@ -85,9 +65,17 @@ enum vs_err files_next_name(struct fs *fs, uint64_t dir, struct bytes from, stru
 	key_u64_name(&first, KEY_ENTRY, dir, from);
 	err = delegation_recall(fs, dir);
 	if (!err)
-		err = keyspace_scan(fs->keys, &prefix, &first, take_name, &next);
-	if (err || next.err)
-		return err ? err : next.err;
-	*out = next.name;
+		err = keyspace_first(fs->keys, &prefix, &first, &pair);
+	if (!err)
+		err = object_entry_decode(pair_value(&pair), &e);
+	if (err)
+		return err;
+	name = key_name(key_bytes(&pair.key));
+	if (!name.len || name.len > KEY_NAME_MAX)
+		return VS_ERR_CORRUPT_VALUE;
+	*out = (struct vfs_name){.id = e.object,
+				 .is_dir = e.type == S_IFDIR >> 12,
+				 .len = (uint8_t)name.len};
+	memcpy(out->text, name.p, name.len);
 	return VS_OK;
 }

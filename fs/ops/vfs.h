@@ -220,7 +220,16 @@ enum vs_err VS_MUST_USE vfs_catch_up(struct fs *fs, struct vfs_handle *h, bool w
 
 /* --- for users without a kernel; fs/api/files.h has the contracts */
 
-struct vfs_call vfs_call_of(const struct files_user *user);
+static inline struct vfs_call vfs_call_of(const struct files_user *user)
+{
+	return (struct vfs_call){.uid = user->uid,
+				 .gid = user->gid,
+				 .umask = user->umask,
+				 .in_group = user->in_group,
+				 .has_given_up = user->has_given_up,
+				 .caller = user->caller};
+}
+
 enum vs_err VS_MUST_USE vfs_access(struct fs *fs, const struct vfs_call *c,
 				   const struct vfs_attr *a, uint32_t access);
 enum vs_err VS_MUST_USE vfs_place(struct fs *fs, struct vfs_call *c, struct vfs_placement *p);

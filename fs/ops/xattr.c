@@ -371,11 +371,6 @@ static bool has_acl(struct fs *fs, uint64_t id, struct bytes value)
 	       !bytes_cmp(stored, value);
 }
 
-static bool equal(struct bytes a, struct bytes b)
-{
-	return a.len == b.len && (!a.len || !memcmp(a.p, b.p, a.len));
-}
-
 /* A program sets a folder's digest, as root's rsync -X does.  It gets the present date, unless
  * nothing else changes. */
 static struct bytes folder_digest_copied(struct fs *fs, struct bytes present, struct bytes copied,
@@ -387,7 +382,7 @@ static struct bytes folder_digest_copied(struct fs *fs, struct bytes present, st
 		return copied;
 	if (stored_digest_decode(present, &old))
 		d.time_ns = old.time_ns;
-	if (!equal(present, stored_digest_encode(&d, buf)))
+	if (bytes_cmp(present, stored_digest_encode(&d, buf)) != 0)
 		d.time_ns = (int64_t)keyspace_date_ns(fs->keys);
 	return stored_digest_encode(&d, buf);
 }
@@ -399,7 +394,7 @@ static struct bytes folder_digest_of_body(struct fs *fs, struct bytes present,
 {
 	struct stored_digest d;
 
-	if (!stored_digest_decode(present, &d) || equal(old_body, body))
+	if (!stored_digest_decode(present, &d) || !bytes_cmp(old_body, body))
 		return bytes_of(NULL, 0);
 	/* As for a file that a mount has written, the ETag ends in "-1" and is no MD5. */
 	d = (struct stored_digest){.size = body.len,

@@ -123,7 +123,7 @@ void inode_claim(struct inode_table *t, struct inode *i)
 	mutex_unlock(&t->stripe[s].lock);
 }
 
-static bool claim_within(struct inode_table *t, struct inode *i, uint32_t ms)
+bool inode_try_claim(struct inode_table *t, struct inode *i, uint32_t ms)
 {
 	const uint32_t s = stripe_of(i->id);
 	bool was_free;
@@ -137,18 +137,6 @@ static bool claim_within(struct inode_table *t, struct inode *i, uint32_t ms)
 		i->claimant = pthread_self();
 	mutex_unlock(&t->stripe[s].lock);
 	return was_free;
-}
-
-bool inode_try_claim(struct inode_table *t, struct inode *i)
-{
-	return claim_within(t, i, 0);
-}
-
-bool inode_claim_soon(struct inode_table *t, struct inode *i)
-{
-	enum { WAIT_MS = 20 };
-
-	return claim_within(t, i, WAIT_MS);
 }
 
 void inode_unclaim(struct inode_table *t, struct inode *i)
