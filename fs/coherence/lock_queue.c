@@ -240,10 +240,12 @@ void lock_wait_begin(struct fs *fs, struct lock_wait *w, struct inode *i,
 
 	*w = (struct lock_wait){.inode = i,
 				.place = {.id = i->id, .want = *want, .state = PLACE_DUE},
+				.listed.id = i->id,
 				.probed_ms = fs_now_ms(fs),
 				.foreign_changes = i->foreign_changes};
 	w->place.want.session = fs->session;
 	cond_init(&w->woken);
+	(void)wait_sleep(fs, &w->listed, NULL, 0);
 	i->lock_sleepers++;
 	mutex_lock(&t->mutex);
 	w->place.ticket = t->ticket = ticket > t->ticket ? ticket : t->ticket + 1;
@@ -269,8 +271,11 @@ bool lock_wait_has_turn(struct fs *fs, struct lock_wait *w)
 	const enum lock_rival rival =
 		has_tried || is_due ? lock_meets(fs, w->place.id, &w->place.want, &there) : 0;
 
-	if (is_due)
+	if (is_due) {
+		w->listed.holder = rival ? there.session : 0;
+		w->listed.pid = rival == LOCK_MEETS_PROGRAM ? there.pid : 0;
 		catch_up(fs, w);
+	}
 	mutex_lock(&t->mutex);
 	w->has_tried = !has_tried && (w->has_turn || (is_due && rival != LOCK_MEETS_PROGRAM));
 	w->has_turn = false;
@@ -315,6 +320,7 @@ void lock_wait_end(struct fs *fs, struct lock_wait *w)
 	revise(fs, w->place.id, &w->place);
 	mutex_unlock(&fs->coherence->locks->mutex);
 	cond_fini(&w->woken);
+	(void)wait_end(fs, &w->listed);
 	w->inode->lock_sleepers--;
 	catch_up(fs, w);
 }

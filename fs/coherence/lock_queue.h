@@ -35,7 +35,8 @@ struct lock_wait {
 	LIST_ENTRY(lock_wait) link;
 	struct inode *inode;
 	struct lock_place place;
-	uint64_t due_ms; /* of the next look; 0: it has had no place yet */
+	struct fs_wait listed; /* only for wait_list */
+	uint64_t due_ms;       /* of the next look; 0: it has had no place yet */
 	uint64_t probed_ms;
 	bool has_tried;
 	uint32_t foreign_changes; /* of the file, when it was last refreshed */

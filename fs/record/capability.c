@@ -365,6 +365,7 @@ static enum vs_err VS_MUST_USE recall_from_holder(struct fs *fs, struct recaller
 	enum holder_state state = HOLDER_UNKNOWN;
 	enum vs_err err = VS_OK;
 
+	w->wait.holder = w->held.session;
 	w->queued = 0;
 	w->unanswered = w->pauses = 0;
 	w->kept_until_ms = 0;

@@ -255,6 +255,27 @@ static void print_slowest(const struct admin_frame *f)
 	}
 }
 
+static void print_waits(const struct admin_frame *f)
+{
+	for (int i = 1;; i++) {
+		char name[32], time[HUMAN_MAX], process[48] = "";
+		struct admin_field holder;
+
+		snprintf(name, sizeof name, "wait%d_holder", i);
+		if (!*admin_text(f, name, &holder))
+			return;
+		snprintf(name, sizeof name, "wait%d_pid", i);
+		if (admin_number(f, name))
+			snprintf(process, sizeof process, "process %" PRIu64 " on ",
+				 admin_number(f, name));
+		snprintf(name, sizeof name, "wait%d_s", i);
+		(void)human_seconds(admin_number(f, name), time);
+		snprintf(name, sizeof name, "wait%d_inode", i);
+		words_line(stdout, "  waiting      %s at inode %" PRIu64 " for %s%s", time,
+			   admin_number(f, name), process, holder.text);
+	}
+}
+
 static void print_client(const struct admin_frame *f)
 {
 	char a[HUMAN_MAX], b[HUMAN_MAX];
@@ -280,6 +301,7 @@ static void print_client(const struct admin_frame *f)
 	       human_bytes(admin_number(f, "cache_limit_bytes"), b), admin_number(f, "recalls"));
 	print_buffers(f);
 	print_slowest(f);
+	print_waits(f);
 }
 
 /* The state is also known when there is nobody to ask; the reason is on stderr. */
@@ -346,6 +368,7 @@ static enum admin_exit once(struct admin_client *c)
 			       "crash or replaced by a restore\n",
 			       admin_number(&f, "recovered"));
 		print_slowest(&f);
+		print_waits(&f);
 	}
 	return admin_number(&f, "attention") ? ADMIN_FAILED : ADMIN_OK;
 }

@@ -7,6 +7,7 @@
 #include "engine/store/snapshot_catalog.h"
 #include "engine/store/store_files.h"
 #include "fs/fuse/mount.h"
+#include "fs/record/record.h"
 #include "fs/snapshot/restore.h"
 #include "tools/common/mountinfo.h"
 #include "tools/common/version.h"
@@ -384,6 +385,41 @@ static void put_slowest(struct fs *fs, struct writer *w)
 	}
 }
 
+static enum vs_err find_name(void *wanted, const struct replica_mount *m)
+{
+	if (m->session != ((const struct replica_mount *)wanted)->session)
+		return VS_OK;
+	*(struct replica_mount *)wanted = *m;
+	return VS_ERR_END;
+}
+
+/* The mounts that calls wait for.  Their names would have to wait for a leader. */
+static void put_waits(struct fs *fs, struct writer *w)
+{
+	enum { WAITS_MAX = 8 };
+	struct fs_wait waits[WAITS_MAX];
+	const uint32_t count = wait_list(fs, waits, WAITS_MAX);
+
+	for (uint32_t n = 0; n < count; n++) {
+		struct replica_mount m = {.session = waits[n].holder, .name = "this mount"};
+		char name[32];
+
+		if (m.session != fs->session)
+			snprintf(m.name, sizeof m.name, "session %016llx",
+				 (unsigned long long)m.session);
+		if (m.session != fs->session && fs_has_leader(fs))
+			(void)!replica_each_mount(fs->replica, find_name, &m);
+		snprintf(name, sizeof name, "wait%u_holder", n + 1);
+		admin_put_text(w, name, m.name);
+		snprintf(name, sizeof name, "wait%u_pid", n + 1);
+		admin_put_number(w, name, waits[n].pid);
+		snprintf(name, sizeof name, "wait%u_inode", n + 1);
+		admin_put_number(w, name, waits[n].id);
+		snprintf(name, sizeof name, "wait%u_s", n + 1);
+		admin_put_number(w, name, (fs_now_ms(fs) - waits[n].since_ms) / 1000);
+	}
+}
+
 static void put_damaged_files(const struct admin_commands *c, struct writer *w)
 {
 	struct damaged_files damaged;
@@ -444,6 +480,8 @@ static void put_client_status(const struct admin_commands *c, bool with_names, s
 	put_daemon(c, report.now_s, with_names, w);
 	client_report_put(&report, w);
 	put_slowest(c->fs, w);
+	if (with_names)
+		put_waits(c->fs, w);
 }
 
 static void put_status(const struct admin_commands *c, bool with_names, struct writer *w)
@@ -477,6 +515,8 @@ static void put_status(const struct admin_commands *c, bool with_names, struct w
 	if (c->s3)
 		put_s3(c, with_names, w);
 	put_slowest(c->fs, w);
+	if (with_names)
+		put_waits(c->fs, w);
 	if (s.clustered) {
 		put_cluster(c, &s, w);
 		put_old_clients(c, with_names, w);

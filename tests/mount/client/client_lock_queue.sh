@@ -30,3 +30,28 @@ print(list(turns))
 assert min(turns) >= 20
 END
 done
+
+# status names the holder of a lock that is awaited.
+names_holder() # MOUNT TEXT
+{
+	veristore-admin -s "$T/$1" status | grep -q "waiting .* at inode $(stat -c %i "$T/m1/lock") for $2"
+}
+
+flock -F "$T/a/lock" sh -c ": >'$T/held'; exec sleep 600" &
+holder=$!
+vs_wait 60 test -e "$T/held" || fail "no lock"
+waiters=()
+for mount in a b m1; do
+	flock "$T/$mount/lock" true &
+	waiters+=($!)
+done
+vs_wait 60 names_holder a "process $holder on this mount" || fail "a names no holder"
+for mount in b m1; do
+	vs_wait 60 names_holder $mount "process $holder on client $(client_field a session)" ||
+		fail "$mount names no holder"
+done
+kill $holder
+for waiter in "${waiters[@]}"; do
+	wait "$waiter" || fail "a waiter does not get the lock"
+done
+! names_holder b "" || fail "b still waits"

@@ -1,7 +1,9 @@
 """The cases of client_silent_holder.sh: client_silent_holder.py CASE HOLDER PID OTHER"""
 import concurrent.futures
 import os
+import re
 import signal
+import subprocess
 import sys
 import tempfile
 import time
@@ -34,6 +36,9 @@ def goes_on_beside(top, calls):
                 assert len(os.listdir(f"{top}/idle")) == n + 1
             assert time.monotonic() - began < 25, "other calls have waited until the holder was absent"
             have_waited = not any(call.done() for call in waiting)
+            if have_waited and case != "election":
+                status = subprocess.run(["veristore-admin", "-s", other, "status"], stdout=subprocess.PIPE).stdout
+                assert re.search(b"waiting .* for client ", status), status
         finally:
             os.kill(int(pid), signal.SIGCONT)
         for call in waiting:
