@@ -83,13 +83,14 @@ bool deadlock_check(struct fs *fs, struct lock_wait *w)
 	mutex_lock(&t->mutex);
 	q = w->probe;
 	w->probe.kind = 0;
+	w->holds_range = holds_range(t, owner);
+	mutex_unlock(&t->mutex);
 	if (!q.kind && now_ms >= w->probed_ms + DEADLOCK_PROBE_MS) {
 		w->probed_ms = now_ms;
-		if (holds_range(t, owner))
-			q = (struct question){QUESTION_PROBE, .probe = {fs->session, owner}};
+		q = (struct question){QUESTION_PROBE, .probe = {fs->session, owner}};
 	}
-	mutex_unlock(&t->mutex);
-	return (q.kind && visit(fs, &w->place, q)) || closes_local_cycle(fs, &w->place);
+	return w->holds_range &&
+	       ((q.kind && visit(fs, &w->place, q)) || closes_local_cycle(fs, &w->place));
 }
 
 void deadlock_receive(struct fs *fs, const struct question *probe)

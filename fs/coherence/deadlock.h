@@ -19,7 +19,7 @@
 
 #define DEADLOCK_PROBE_MS 250u /* between the probes of one request */
 
-/* Whether w is to be refused.  Call when it wakes, and at least every DEADLOCK_PROBE_MS. */
+/* Whether to refuse w.  Call when it wakes; with w->holds_range, every DEADLOCK_PROBE_MS. */
 bool deadlock_check(struct fs *fs, struct lock_wait *w);
 /* Hand a probe to the request in which its owner sleeps.  Does not block. */
 void deadlock_receive(struct fs *fs, const struct question *probe);

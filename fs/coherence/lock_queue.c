@@ -83,6 +83,7 @@ bool lock_queue_receive(struct fs *fs, struct bytes question)
 		place.want.end = reader_le64(&r);
 		place.want.flock = reader_u8(&r);
 		place.want.write = reader_u8(&r);
+		r.bad |= !place.want.session;
 		if (!r.bad && (p = add_place(fs, &place)))
 			p->state = PLACE_ARRIVED;
 	}

@@ -38,8 +38,8 @@ struct lock_wait {
 	struct fs_wait listed; /* only for wait_list */
 	uint64_t due_ms;       /* of the next look; 0: it has had no place yet */
 	uint64_t probed_ms;
-	bool has_tried;
-	uint32_t foreign_changes; /* of the file, when it was last refreshed */
+	bool has_tried, holds_range; /* the latter: its owner, so it can be in a deadlock */
+	uint32_t foreign_changes;    /* of the file, when it was last refreshed */
 	/* Under the table's mutex: */
 	struct cond woken;
 	bool is_woken, has_turn;
