@@ -36,7 +36,7 @@ def goes_on_beside(top, calls):
                 assert len(os.listdir(f"{top}/idle")) == n + 1
             assert time.monotonic() - began < 25, "other calls have waited until the holder was absent"
             have_waited = not any(call.done() for call in waiting)
-            if have_waited and case != "election":
+            if have_waited and case == "delegations":  # a child would wait to close the files of the others
                 status = subprocess.run(["veristore-admin", "-s", other, "status"], stdout=subprocess.PIPE).stdout
                 assert re.search(b"waiting .* for client ", status), status
         finally:
