@@ -12,14 +12,14 @@ case, holder, pid, other = sys.argv[1:]
 MANY = 80  # more than a mount has threads
 
 
-def create(path):
-    os.close(os.open(path, os.O_WRONLY | os.O_CREAT, 0o644))
+def touch(path, flags=os.O_CREAT):
+    os.close(os.open(path, os.O_WRONLY | flags, 0o644))
 
 
 def burst(directories):
     for n in range(6):
         for directory in directories:
-            create(f"{directory}/{n}")
+            touch(f"{directory}/{n}")
 
 
 def goes_on_beside(top, calls):
@@ -78,6 +78,19 @@ def owners():
     for fd in theirs + ours:
         os.close(fd)
     assert all(open(f"{mine}/{n}").read() == "ab" for n in range(MANY))
+    return have_waited
+
+
+def truncations():
+    """One open waits for the owner, and the lookups of the others wait for that open."""
+    mine, top = new_top("logs")
+    touch(f"{top}/logs/f")
+    theirs = os.open(f"{mine}/logs/f", os.O_WRONLY)
+    os.pwrite(theirs, b"a", 0)
+    have_waited = goes_on_beside(top, [(touch, f"{top}/logs/f", os.O_TRUNC)] * MANY)
+    if have_waited:  # otherwise the holder may have been passed over, and its close fails
+        os.close(theirs)
+    assert os.path.getsize(f"{top}/logs/f") == 0
     return have_waited
 
 

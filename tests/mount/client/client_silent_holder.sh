@@ -19,6 +19,7 @@ follower=$((leader % 3 + 1))
 client_start a $follower timeout=60
 client_start b $follower supervise,timeout=60
 run delegations a "$(client_field a pid)" b
+run truncations a "$(client_field a pid)" b
 run owners a "$(client_field a pid)" "m$follower"
 client_field b supervisor_pid >"$T/b.pid"
 client_stop a
