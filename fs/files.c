@@ -4,7 +4,6 @@
 #include "engine/base/clock.h"
 #include "engine/base/timeouts.h"
 #include "fs/coherence/mapping.h"
-#include "fs/coherence/notify.h"
 #include "fs/draft/former_access.h"
 #include "fs/fs.h"
 #include "fs/ops/vfs.h"
@@ -12,16 +11,6 @@
 #include "fs/record/delegation.h"
 #include "fs/record/space.h"
 #include "fs/state/audience.h"
-
-bool files_enter(struct fs *fs)
-{
-	return fs_enter(fs);
-}
-
-void files_leave(struct fs *fs)
-{
-	fs_leave(fs);
-}
 
 uint32_t files_begin_serving(struct fs *fs)
 {
@@ -43,11 +32,6 @@ uint64_t files_mono_ns(void)
 	return clock_mono_ns();
 }
 
-bool files_has_leader(struct fs *fs)
-{
-	return fs_has_leader(fs);
-}
-
 enum vs_err files_catch_up(struct fs *fs)
 {
 	const enum vs_err err = vfs_fresh(fs);
@@ -62,12 +46,6 @@ enum vs_err files_catch_up(struct fs *fs)
 bool files_name_is_taken(struct fs *fs, uint64_t dir, struct bytes name)
 {
 	return !vfs_lookup(fs, dir, name, &(struct vfs_attr){0});
-}
-
-enum vs_err files_get_xattr(struct fs *fs, uint64_t id, struct bytes name, void *buf, size_t cap,
-			    size_t *len)
-{
-	return vfs_getxattr(fs, id, name, buf, cap, len);
 }
 
 /* --- permissions --- */
@@ -174,17 +152,6 @@ enum vs_err files_open_temporary(struct fs *fs, const struct files_user *user, u
 			   &(struct vfs_attr){0});
 }
 
-void files_close(struct fs *fs, struct vfs_handle *h)
-{
-	vfs_release(fs, h);
-}
-
-enum vs_err files_read(struct fs *fs, struct vfs_handle *h, uint64_t off, void *buf, size_t len,
-		       size_t *got)
-{
-	return vfs_read(fs, h, off, buf, len, got);
-}
-
 enum vs_err files_await_space(struct fs *fs, size_t len)
 {
 	return space_check(fs, len);
@@ -239,9 +206,4 @@ enum vs_err files_remove_xattr(struct fs *fs, const struct files_user *user, uin
 	struct vfs_call c = vfs_call_of(user);
 
 	return vfs_removexattr(fs, &c, id, name);
-}
-
-void files_tell_mount(struct fs *fs, uint64_t dir, struct bytes name, uint64_t id)
-{
-	vfs_changed(fs, dir, name, id);
 }

@@ -41,9 +41,6 @@ void fs_pause(struct fs *fs);
 enum vs_err VS_MUST_USE fs_resume(struct fs *fs);
 /* Ahead of fs_pause: admit no more operations, and wait up to wait_ms for those under way. */
 void fs_drain(struct fs *fs, uint32_t wait_ms);
-/* Around operations that a pause may meet.  False: it is paused. */
-bool fs_enter(struct fs *fs);
-void fs_leave(struct fs *fs);
 
 /* Commit everything dirty, pending and replaced files too, and wait for durability.  Blocks. */
 enum vs_err VS_MUST_USE fs_sync(struct fs *fs);
@@ -61,10 +58,6 @@ enum vs_err VS_MUST_USE fs_find_volume_user(struct fs *fs, uint64_t volume,
 					    char culprit[REPLICA_MOUNT_NAME_MAX]);
 /* This mount shows that directory as its root. */
 void fs_set_root(struct fs *fs, uint64_t id);
-
-/* Get back the dead bytes of all files now, adding them to *freed_bytes.  Blocks.  VS_ERR_INTR. */
-enum vs_err VS_MUST_USE fs_compact(struct fs *fs, const struct vs_progress *progress,
-				   uint64_t *freed_bytes);
 
 /*
  * What the thread does every commit_ms, once: notifications, then a commit of
@@ -97,8 +90,6 @@ void fs_local_stats(struct fs *fs, struct fs_stats *out);
 /* In a draft or in the queue.  Does not block. */
 bool fs_has_unsaved_data(struct fs *fs);
 
-/* Whether a proposal can expect an answer.  Does not block. */
-bool fs_has_leader(struct fs *fs);
 /* Whether a write of one more chunk would be refused.  Does not block. */
 bool fs_is_full(struct fs *fs);
 

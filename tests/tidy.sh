@@ -184,7 +184,7 @@ check_cycles()
 # A header of another folder could declare what the gateway must not include.
 check_gateway_calls()
 {
-	symbols | awk -v header=$GATEWAY_HEADER -v declared=" $(grep -o 'files_[a-z_]*(' $GATEWAY_HEADER 2>/dev/null | tr '(\n' '  ')" '
+	symbols | awk -v header=$GATEWAY_HEADER -v declared=" $(grep -o '[a-z_]*(' $GATEWAY_HEADER 2>/dev/null | tr '(\n' '  ')" '
 	$3 != "U" && $1 ~ /^(fs|engine\/tier)\// && !index(declared, " " $2 " ") {owner[$2] = $1}
 	$3 == "U" && $1 ~ /^tools\/s3\/(server|wire)\// {user[$2] = $1}
 	END {

@@ -6,12 +6,12 @@
  *
  * Such a user reads only what is committed, and changes a name in one transaction that may depend
  * on what has the name.  It also does what the kernel does for a mount: it checks permissions with
- * files_check_access, and reports its changes with files_tell_mount.
+ * files_check_access, and reports its changes with vfs_changed.
  *
  * Any operation may block, and may fail with VS_ERR_NOENT for an id that is gone, or with an error
  * of the replica.  Those that change something may also fail with VS_ERR_NOSPC, _DQUOT or _ROFS.
  *
- * Thread rule: thread-safe.  Call between files_enter and files_leave, unless noted otherwise.
+ * Thread rule: thread-safe.  Call between fs_enter and fs_leave, unless noted otherwise.
  */
 #ifndef VS_FS_FILES_H
 #define VS_FS_FILES_H
@@ -54,9 +54,9 @@ bool files_commit_keeps_encoding(struct bytes encoding);
 
 /* --- the file system --- */
 
-/* False: the replica is replacing its store.  Wait for no client before files_leave. */
-bool files_enter(struct fs *fs);
-void files_leave(struct fs *fs);
+/* False: the replica is replacing its store.  Wait for no client before fs_leave. */
+bool fs_enter(struct fs *fs);
+void fs_leave(struct fs *fs);
 /* A request waits for the calls between these two.  Health reports it if they take too long. */
 uint32_t files_begin_serving(struct fs *fs);
 void files_end_serving(struct fs *fs, uint32_t slot);
@@ -64,7 +64,7 @@ void files_end_serving(struct fs *fs, uint32_t slot);
 struct replica *files_replica(const struct fs *fs);
 uint64_t files_mono_ns(void);
 /* Whether a change can expect an answer.  Does not block. */
-bool files_has_leader(struct fs *fs);
+bool fs_has_leader(struct fs *fs);
 /* Wait until reads show everything that any node had committed before the call (P4). */
 enum vs_err VS_MUST_USE files_catch_up(struct fs *fs);
 
@@ -107,9 +107,9 @@ enum vs_err VS_MUST_USE files_next_name(struct fs *fs, uint64_t dir, struct byte
 enum vs_err VS_MUST_USE files_date_of_name(struct fs *fs, uint64_t dir, struct bytes name,
 					   uint64_t id, int64_t *time_ns);
 
-/* As getxattr(2): with cap 0 it gives only the length.  VS_ERR_NODATA, VS_ERR_RANGE. */
-enum vs_err VS_MUST_USE files_get_xattr(struct fs *fs, uint64_t id, struct bytes name, void *buf,
-					size_t cap, size_t *len);
+/* As getxattr(2): with cap 0 it gives only the length.  VS_ERR_NODATA, _RANGE, _NOTSUP. */
+enum vs_err VS_MUST_USE vfs_getxattr(struct fs *fs, uint64_t id, struct bytes name, void *buf,
+				     size_t cap, size_t *len);
 /* Call `each` for the attributes below VFS_XATTR_HEADER of up to VFS_PLACE_XATTR_MAX bytes. */
 typedef void vfs_header_fn(void *arg, struct bytes name, struct bytes value);
 enum vs_err VS_MUST_USE files_each_header(struct fs *fs, uint64_t id, vfs_header_fn *each,
@@ -183,10 +183,11 @@ enum vs_err VS_MUST_USE files_open(struct fs *fs, const struct files_user *user,
 /* Create a file without a name, for files_place.  It ends with this node's session. */
 enum vs_err VS_MUST_USE files_open_temporary(struct fs *fs, const struct files_user *user,
 					     uint64_t dir, uint32_t mode, struct vfs_handle **out);
-void files_close(struct fs *fs, struct vfs_handle *h);
+/* What is still dirty when the last handle goes is committed. */
+void vfs_release(struct fs *fs, struct vfs_handle *h);
 /* *got is less than len only at the end of the file. */
-enum vs_err VS_MUST_USE files_read(struct fs *fs, struct vfs_handle *h, uint64_t off, void *buf,
-				   size_t len, size_t *got);
+enum vs_err VS_MUST_USE vfs_read(struct fs *fs, struct vfs_handle *h, uint64_t off, void *buf,
+				 size_t len, size_t *got);
 /* Wait until there is space for len more bytes, which the tier may have to make.  VS_ERR_NOSPC. */
 enum vs_err VS_MUST_USE files_await_space(struct fs *fs, size_t len);
 /* Whether the volume of dir has room for a file of len bytes in place of file `old`, or 0. */
@@ -343,9 +344,9 @@ bool files_may_be_held(struct fs *fs, uint64_t id);
 
 /*
  * Tell this node's kernel that the name in dir and object id (0: none) have changed.  Call it after
- * files_leave, because the kernel may be waiting for a pause to end.
+ * fs_leave, because the kernel may be waiting for a pause to end.
  */
-void files_tell_mount(struct fs *fs, uint64_t dir, struct bytes name, uint64_t id);
+void vfs_changed(struct fs *fs, uint64_t dir, struct bytes name, uint64_t id);
 /* After that, let go of what has lost its name (0: nothing), unless the kernel has it. */
 void files_let_go(struct fs *fs, uint64_t id);
 

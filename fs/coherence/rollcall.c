@@ -4,14 +4,15 @@
 #include "engine/base/run_clock.h"
 #include "engine/base/timeouts.h"
 #include "engine/object/object_absence.h"
+#include "engine/object/object_owner.h"
 #include "fs/api/files.h"
 #include "fs/coherence/coherence_int.h"
 #include "fs/coherence/notify.h"
+#include "fs/record/record.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-#define REQUESTS_MAX 16u
 #define POLL_MS 5u
 #define GAP_MS 2000u          /* of a longer time between two polls, the daemon was suspended */
 #define IDLE_SILENCE_MS 1000u /* for a mount that the log shows as idle */
@@ -24,56 +25,21 @@
 enum answer { ANSWER_NONE, ANSWER_BUSY, ANSWER_DONE };
 enum holder_answer { HOLDER_UNKNOWN, HOLDER_YES, HOLDER_NO };
 
-enum request_state { REQUEST_FINISHED, REQUEST_QUEUED, REQUEST_RUNNING };
-
-struct request {
-	uint64_t number, volume;
-	enum question_kind what;
-	enum request_state state;
-	enum vs_err outcome;
-};
-
-struct rollcall {
-	_Atomic uint64_t asked;
-	struct mutex mutex;
-	struct request requests[REQUESTS_MAX] GUARDED_BY(mutex);
-	uint32_t next_slot GUARDED_BY(mutex);
-	/* The last directory that another mount may hold; 0: all, because one was silent. */
-	uint64_t held GUARDED_BY(mutex);
-	uint64_t held_until_ms GUARDED_BY(mutex);
-};
-
-struct rollcall *rollcall_new(void)
-{
-	struct rollcall *r = calloc(1, sizeof *r);
-
-	if (r)
-		mutex_init(&r->mutex);
-	return r;
-}
-
-void rollcall_free(struct rollcall *r)
-{
-	if (!r)
-		return;
-	mutex_fini(&r->mutex);
-	free(r);
-}
-
 /* --- answering --- */
 
 /* NULL: there is no room.  A request that is forgotten too early is only done again. */
-static struct request *find_or_queue(struct rollcall *r, const struct question *q)
+static struct rollcall_request *find_or_queue(struct rollcall *r, const struct question *q)
 	REQUIRES(r->mutex)
 {
-	for (struct request *at = r->requests; at < r->requests + REQUESTS_MAX; at++)
+	for (struct rollcall_request *at = r->requests; at < r->requests + ROLLCALLS_MAX; at++)
 		if (at->number == q->owner && at->what == q->kind)
 			return at;
-	for (uint32_t n = 0; n < REQUESTS_MAX; n++) {
-		struct request *at = &r->requests[r->next_slot++ % REQUESTS_MAX];
+	for (uint32_t n = 0; n < ROLLCALLS_MAX; n++) {
+		struct rollcall_request *at = &r->requests[r->next_slot++ % ROLLCALLS_MAX];
 
-		if (at->state == REQUEST_FINISHED) {
-			*at = (struct request){q->owner, q->id, q->kind, REQUEST_QUEUED, VS_OK};
+		if (at->state == ROLLCALL_FINISHED) {
+			*at = (struct rollcall_request){q->owner, q->id, q->kind, ROLLCALL_QUEUED,
+							VS_OK};
 			return at;
 		}
 	}
@@ -82,17 +48,17 @@ static struct request *find_or_queue(struct rollcall *r, const struct question *
 
 uint8_t rollcall_answer(struct fs *fs, const struct question *q)
 {
-	struct rollcall *r = fs->coherence->rollcall;
-	const struct request *request;
+	struct rollcall *r = &fs->coherence->rollcall;
+	const struct rollcall_request *request;
 	uint8_t answer = ANSWER_BUSY;
 
 	if (q->kind == QUESTION_HOLDS)
 		return notify_is_known(fs, q->id) ? HOLDER_YES : HOLDER_NO;
 	mutex_lock(&r->mutex);
 	request = find_or_queue(r, q);
-	if (request && request->state == REQUEST_QUEUED)
+	if (request && request->state == ROLLCALL_QUEUED)
 		worker_wake(&fs->rollcall);
-	if (request && request->state == REQUEST_FINISHED)
+	if (request && request->state == ROLLCALL_FINISHED)
 		answer = (uint8_t)(ANSWER_DONE + request->outcome);
 	mutex_unlock(&r->mutex);
 	/* A mount that is cut off from the majority counts as silent. */
@@ -101,18 +67,18 @@ uint8_t rollcall_answer(struct fs *fs, const struct question *q)
 
 bool rollcall_begin_work(struct fs *fs, struct question *out)
 {
-	struct rollcall *r = fs->coherence->rollcall;
+	struct rollcall *r = &fs->coherence->rollcall;
 
 	out->kind = 0;
 	mutex_lock(&r->mutex);
-	for (uint32_t n = 0; n < REQUESTS_MAX; n++) {
-		struct request *at =
-			&r->requests[(r->next_slot + n) % REQUESTS_MAX]; /* oldest first */
+	for (uint32_t n = 0; n < ROLLCALLS_MAX; n++) {
+		struct rollcall_request *at =
+			&r->requests[(r->next_slot + n) % ROLLCALLS_MAX]; /* oldest first */
 
-		if (at->state == REQUEST_QUEUED && !out->kind)
+		if (at->state == ROLLCALL_QUEUED && !out->kind)
 			*out = (struct question){.kind = at->what, .id = at->volume};
-		if (at->state == REQUEST_QUEUED && at->what == out->kind && at->volume == out->id)
-			at->state = REQUEST_RUNNING;
+		if (at->state == ROLLCALL_QUEUED && at->what == out->kind && at->volume == out->id)
+			at->state = ROLLCALL_RUNNING;
 	}
 	mutex_unlock(&r->mutex);
 	return out->kind;
@@ -120,12 +86,12 @@ bool rollcall_begin_work(struct fs *fs, struct question *out)
 
 void rollcall_end_work(struct fs *fs, enum vs_err outcome)
 {
-	struct rollcall *r = fs->coherence->rollcall;
+	struct rollcall *r = &fs->coherence->rollcall;
 
 	mutex_lock(&r->mutex);
-	for (struct request *at = r->requests; at < r->requests + REQUESTS_MAX; at++) {
-		if (at->state == REQUEST_RUNNING) {
-			at->state = REQUEST_FINISHED;
+	for (struct rollcall_request *at = r->requests; at < r->requests + ROLLCALLS_MAX; at++) {
+		if (at->state == ROLLCALL_RUNNING) {
+			at->state = ROLLCALL_FINISHED;
 			at->outcome = outcome;
 		}
 	}
@@ -277,7 +243,7 @@ enum vs_err rollcall_run(struct fs *fs, enum question_kind what, uint64_t volume
 			 char culprit[REPLICA_MOUNT_NAME_MAX])
 {
 	const uint64_t unique[] = {fs->session, (uint64_t)fs_now(fs),
-				   ++fs->coherence->rollcall->asked};
+				   ++fs->coherence->rollcall.asked};
 	const struct question q = {.kind = what,
 				   .id = volume,
 				   .owner = checksum_xxh3(unique, sizeof unique)};
@@ -314,7 +280,7 @@ static enum holder_answer ask_holders(struct fs *fs, uint64_t id)
 
 bool files_may_be_held(struct fs *fs, uint64_t id)
 {
-	struct rollcall *r = fs->coherence->rollcall;
+	struct rollcall *r = &fs->coherence->rollcall;
 	enum holder_answer answer;
 	bool is_held;
 
@@ -331,4 +297,67 @@ bool files_may_be_held(struct fs *fs, uint64_t id)
 	r->held_until_ms = fs_now_ms(fs) + HOLDER_MEMORY_MS;
 	mutex_unlock(&r->mutex);
 	return true;
+}
+
+/* --- the use of a volume --- */
+
+struct search {
+	struct fs *fs;
+	uint64_t volume, found;
+};
+
+static enum vs_err note_if_inside(struct search *s, uint64_t id)
+{
+	uint64_t volume;
+	const enum vs_err err = volume_of(s->fs->keys, id, &volume);
+
+	if (!err && volume == s->volume)
+		s->found = id;
+	return err;
+}
+
+static enum vs_err VS_MUST_USE see_open_files(struct search *s)
+{
+	enum vs_err err = VS_OK;
+
+	for (struct inode *i = NULL; (i = inode_next(&s->fs->table, i));)
+		if (!err && i->opens)
+			err = note_if_inside(s, i->id);
+	return err;
+}
+
+static enum vs_err see_mark(void *search, struct bytes key, struct bytes value)
+{
+	struct search *s = search;
+	struct key k;
+
+	(void)value;
+	key_set(&k, key);
+	return key.len == 17 && object_find_abandoned(s->fs->keys, &k) == VS_ERR_NOENT
+		       ? note_if_inside(s, get_be64(k.b + 9) & ~OBJECT_OWNER_BIT)
+		       : VS_OK;
+}
+
+enum vs_err volume_find_use(struct fs *fs, uint64_t volume, uint64_t *file)
+{
+	struct search s = {.fs = fs, .volume = volume};
+	enum vs_err err = see_open_files(&s);
+
+	/* On a single node, such marks outlast their files only after a crash. */
+	if (!err && fs->is_shared)
+		err = keyspace_walk_kind(fs->keys, KEY_PENDING, see_mark, &s);
+	if (!err && fs->is_shared)
+		err = keyspace_walk_kind(fs->keys, KEY_LOCK_HOLDER, see_mark, &s);
+	*file = s.found;
+	return err;
+}
+
+enum vs_err volume_check_unused_here(struct fs *fs, uint64_t volume)
+{
+	struct search s = {.fs = fs, .volume = volume};
+	enum vs_err err = note_if_inside(&s, fs->root);
+
+	if (!err && !s.found)
+		err = see_open_files(&s);
+	return !err && s.found ? VS_ERR_LOCKED : err;
 }

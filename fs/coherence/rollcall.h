@@ -11,12 +11,29 @@
 #ifndef VS_FS_ROLLCALL_H
 #define VS_FS_ROLLCALL_H
 
+#include "engine/base/thread.h"
 #include "fs/record/question.h"
 
-struct rollcall;
+#define ROLLCALLS_MAX 16u
 
-struct rollcall *rollcall_new(void);    /* NULL: out of memory */
-void rollcall_free(struct rollcall *r); /* may be NULL */
+enum rollcall_state { ROLLCALL_FINISHED, ROLLCALL_QUEUED, ROLLCALL_RUNNING };
+
+struct rollcall_request {
+	uint64_t number, volume;
+	enum question_kind what;
+	enum rollcall_state state;
+	enum vs_err outcome;
+};
+
+struct rollcall {
+	_Atomic uint64_t asked;
+	struct mutex mutex;
+	struct rollcall_request requests[ROLLCALLS_MAX] GUARDED_BY(mutex);
+	uint32_t next_slot GUARDED_BY(mutex);
+	/* The last directory that another mount may hold; 0: all, because one was silent. */
+	uint64_t held GUARDED_BY(mutex);
+	uint64_t held_until_ms GUARDED_BY(mutex);
+};
 
 /*
  * Have all other mounts do the work, and return when this node sees the result.  If one fails,
@@ -40,5 +57,15 @@ uint8_t rollcall_answer(struct fs *fs, const struct question *q);
  */
 bool rollcall_begin_work(struct fs *fs, struct question *out);
 void rollcall_end_work(struct fs *fs, enum vs_err outcome);
+
+/* --- whether programs are using a volume --- */
+
+/*
+ * *file is a file of the volume that is open here, or that any mount is writing or has locked; or
+ * 0.  fs_find_volume_user finds the readers on other mounts.
+ */
+enum vs_err VS_MUST_USE volume_find_use(struct fs *fs, uint64_t volume, uint64_t *file);
+/* VS_ERR_LOCKED: this mount has its root in the volume, or a file of it open. */
+enum vs_err VS_MUST_USE volume_check_unused_here(struct fs *fs, uint64_t volume);
 
 #endif

@@ -123,12 +123,6 @@ enum vfs_xattr_flags {
 	VFS_XATTR_REPLACE = 2,
 	VFS_XATTR_KILL_SGID = 256, /* setting an access ACL clears set-gid */
 };
-/*
- * *len = length of the value; copied to buf unless cap is 0.  VS_ERR_NODATA,
- * VS_ERR_RANGE, VS_ERR_NOTSUP (name space).
- */
-enum vs_err VS_MUST_USE vfs_getxattr(struct fs *fs, uint64_t id, struct bytes name, void *buf,
-				     size_t cap, size_t *len);
 /* Names with a final NUL each, likewise.  trusted.* only when privileged. */
 enum vs_err VS_MUST_USE vfs_listxattr(struct fs *fs, uint64_t id, bool privileged, void *buf,
 				      size_t cap, size_t *len);
@@ -160,16 +154,12 @@ enum vs_err VS_MUST_USE vfs_open(struct fs *fs, struct vfs_call *c, uint64_t id,
 enum vs_err VS_MUST_USE vfs_open_existing(struct fs *fs, struct vfs_call *c, uint64_t dir,
 					  struct bytes name, uint32_t open_flags, bool reads,
 					  struct vfs_handle **h, struct vfs_attr *out);
-/* Ends h.  What is still dirty when the last handle goes is committed. */
-void vfs_release(struct fs *fs, struct vfs_handle *h);
 /*
  * The kernel has no use for id any more.  Only what a rename replaced waits for
  * it; nothing else is kept for objects that are merely known.
  */
 void vfs_forget(struct fs *fs, uint64_t id);
 
-enum vs_err VS_MUST_USE vfs_read(struct fs *fs, struct vfs_handle *h, uint64_t off, void *buf,
-				 size_t len, size_t *got);
 /*
  * Write all of buf.  place: the offset counts even on an append handle (the
  * kernel writes back a mapped page).  VS_ERR_FBIG, VS_ERR_NOSPC.

@@ -94,7 +94,7 @@ static void expect_content(uint64_t id, uint64_t base)
 
 static void compact(void)
 {
-	OK(fs_compact(w.fs, NULL, &(uint64_t){0}));
+	OK(compact_all(w.fs, NULL, &(uint64_t){0}));
 }
 
 static void V36_a_pass_after_a_restart_takes_what_is_worth_it(void **state)

@@ -5,6 +5,7 @@
 #include "engine/transfer/transfer.h"
 #include "engine/transfer/transfer_format.h"
 #include "fs/background/background.h"
+#include "fs/draft/compact.h"
 #include "tests/lib/objstore_mem.h"
 #include "tests/unit/test_fs_util.h"
 
@@ -298,7 +299,7 @@ static void compaction_needs_no_bucket(void **state)
 	}
 	downloads_drop(replica_tier(w.replica)->downloads);
 	bucket.hook = no_request;
-	OK(fs_compact(w.fs, NULL, &(uint64_t){0}));
+	OK(compact_all(w.fs, NULL, &(uint64_t){0}));
 	bucket.hook = NULL;
 	end();
 }

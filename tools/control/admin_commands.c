@@ -3,6 +3,7 @@
 #include "consensus/cluster/cluster_revocation.h"
 #include "engine/base/clock.h"
 #include "engine/store/store_files.h"
+#include "fs/draft/compact.h"
 #include "fs/fuse/mount.h"
 #include "fs/snapshot/restore.h"
 #include "tools/common/logfile.h"
@@ -90,7 +91,7 @@ static enum vs_err gc(void *arg, struct bytes request, const struct vs_progress 
 	(void)why;
 	err = vfs_restore_sweep(c->fs, progress);
 	if (!err || err == VS_ERR_NOSPC)
-		err = fs_compact(c->fs, &slow, &dead_bytes);
+		err = compact_all(c->fs, &slow, &dead_bytes);
 	if (!err)
 		err = store_gc(c->store, &slow, &r);
 	if (err)

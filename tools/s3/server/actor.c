@@ -43,7 +43,7 @@ enum vs_err actor_enter(struct actor *a)
 {
 	if (!a->gate || a->entered)
 		return VS_OK;
-	for (uint32_t ms = 0; !files_enter(a->fs); ms += POLL_MS) {
+	for (uint32_t ms = 0; !fs_enter(a->fs); ms += POLL_MS) {
 		if (ms >= a->gate->timeout_ms || atomic_load(&a->gate->closed))
 			return VS_ERR_TIMEOUT;
 		usleep(POLL_MS * 1000);
@@ -60,7 +60,7 @@ void actor_leave(struct actor *a)
 		return;
 	if (a->has_client)
 		files_end_serving(a->fs, a->slot);
-	files_leave(a->fs);
+	fs_leave(a->fs);
 	a->entered = false;
 }
 
@@ -115,7 +115,7 @@ static enum vs_err VS_MUST_USE tell_kernel(struct actor *a, uint64_t dir, struct
 					   uint64_t id)
 {
 	actor_leave(a);
-	files_tell_mount(a->fs, dir, name, id);
+	vfs_changed(a->fs, dir, name, id);
 	return actor_enter(a);
 }
 
@@ -218,6 +218,6 @@ enum vs_err actor_sync(struct actor *a)
 void actor_release(struct actor *a, struct vfs_handle **h)
 {
 	if (*h && actor_enter_patiently(a))
-		files_close(a->fs, *h);
+		vfs_release(a->fs, *h);
 	*h = NULL;
 }

@@ -200,8 +200,8 @@ static enum fault read_location(struct api_call *c, char out[DOCUMENT_LOCATION_M
 	enum vs_err err = actor_may(&c->actor, &c->bucket, VFS_MAY_SEARCH);
 
 	if (!err)
-		err = files_get_xattr(c->actor.fs, c->bucket.id, bytes_text(XATTR_LOCATION), out,
-				      DOCUMENT_LOCATION_MAX - 1, &len);
+		err = vfs_getxattr(c->actor.fs, c->bucket.id, bytes_text(XATTR_LOCATION), out,
+				   DOCUMENT_LOCATION_MAX - 1, &len);
 	out[err ? 0 : len] = 0;
 	if (!credential_is_name(out, DOCUMENT_LOCATION_MAX) || !strcmp(out, "us-east-1"))
 		*out = 0;

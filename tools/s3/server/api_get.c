@@ -33,10 +33,10 @@ enum fault api_open_object(struct api_call *c)
 static enum fault load_parts(struct api_call *c, struct text *table)
 {
 	char *buf = text_take(table, OBJECT_XATTR_MAX);
-	enum vs_err err = buf ? files_get_xattr(c->actor.fs, c->source.version.attr.id,
-						bytes_text(META_XATTR_PARTS), buf, OBJECT_XATTR_MAX,
-						&table->len)
-			      : VS_ERR_NOMEM;
+	enum vs_err err =
+		buf ? vfs_getxattr(c->actor.fs, c->source.version.attr.id,
+				   bytes_text(META_XATTR_PARTS), buf, OBJECT_XATTR_MAX, &table->len)
+		    : VS_ERR_NOMEM;
 
 	if (err)
 		table->len = 0;

@@ -77,8 +77,8 @@ enum vs_err buckets_get(struct fs *fs, uint64_t bucket, enum bucket_setting whic
 {
 	uint8_t *record = malloc(OBJECT_XATTR_MAX);
 	size_t len = 0;
-	const enum vs_err err = record ? files_get_xattr(fs, bucket, bytes_text(xattrs[which]),
-							 record, OBJECT_XATTR_MAX, &len)
+	const enum vs_err err = record ? vfs_getxattr(fs, bucket, bytes_text(xattrs[which]), record,
+						      OBJECT_XATTR_MAX, &len)
 				       : VS_ERR_NOMEM;
 
 	if (!err)

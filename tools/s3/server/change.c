@@ -52,8 +52,7 @@ static struct vfs_condition condition_of(struct guard *g, check_fn *check, bool 
 /* `refusal`, unless the directory was made for a key. */
 static enum vs_err VS_MUST_USE check_made(const struct guard *g, uint64_t dir, enum vs_err refusal)
 {
-	const enum vs_err err =
-		files_get_xattr(g->actor->fs, dir, made.name, NULL, 0, &(size_t){0});
+	const enum vs_err err = vfs_getxattr(g->actor->fs, dir, made.name, NULL, 0, &(size_t){0});
 
 	return err == VS_ERR_NODATA ? refusal : err;
 }
@@ -61,8 +60,8 @@ static enum vs_err VS_MUST_USE check_made(const struct guard *g, uint64_t dir, e
 /* VS_ERR_EXIST: mkdir has taken the directory's key, and no request has put or deleted it since. */
 static enum vs_err VS_MUST_USE check_not_taken(const struct guard *g, uint64_t dir)
 {
-	const enum vs_err err = files_get_xattr(g->actor->fs, dir, bytes_text(VFS_XATTR_DIGEST),
-						NULL, 0, &(size_t){0});
+	const enum vs_err err = vfs_getxattr(g->actor->fs, dir, bytes_text(VFS_XATTR_DIGEST), NULL,
+					     0, &(size_t){0});
 
 	return err == VS_ERR_NODATA ? check_made(g, dir, VS_ERR_EXIST) : err;
 }

@@ -562,12 +562,12 @@ static enum fault check_readiness(struct exchange *x)
 
 	if (atomic_load(&x->host->gate.closed))
 		return FAULT_STOPPING;
-	if (!files_enter(fs))
+	if (!fs_enter(fs))
 		return FAULT_UNAVAILABLE;
 	node = replica_node(actor_replica(&x->call.actor));
 	is_ready = !node || node_keeps_up(node);
 	is_needed = is_to_stop && (!node || node_can_be_spared(node) != NODE_SPARE_YES);
-	files_leave(fs);
+	fs_leave(fs);
 	if (is_needed)
 		return FAULT_PRECONDITION;
 	return is_ready ? FAULT_NONE : FAULT_UNAVAILABLE;

@@ -457,7 +457,7 @@ static uint32_t sweep(void *arg, bool timed_out)
 
 	(void)timed_out;
 	if (!err)
-		err = files_has_leader(a.fs) ? files_catch_up(a.fs) : VS_ERR_NO_QUORUM;
+		err = fs_has_leader(a.fs) ? files_catch_up(a.fs) : VS_ERR_NO_QUORUM;
 	/* In the store, because the other endpoints expire uploads too. */
 	for (uint64_t dir = 0; !err && (dir = next_growing_upload(g, dir));)
 		upload_keep_alive(&a, dir);

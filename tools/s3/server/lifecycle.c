@@ -579,7 +579,7 @@ uint32_t lifecycle_step(void *worker, bool timed_out)
 	(void)timed_out;
 	w->now_s = 0;
 	a->privileged = true;
-	if (!err && (!files_has_leader(a->fs) || !replica_may_discard(actor_replica(a))))
+	if (!err && (!fs_has_leader(a->fs) || !replica_may_discard(actor_replica(a))))
 		err = VS_ERR_NO_QUORUM;
 	while (!err && !(err = buckets_next(a->fs, "", name, &dir)))
 		err = serve_bucket(w, name, &dir);

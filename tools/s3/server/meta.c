@@ -151,8 +151,8 @@ enum vs_err meta_version_load(struct actor *a, const struct files_attr *attr, st
 	uint8_t value[META_DIGEST_MAX];
 	size_t len = 0;
 	enum vs_err err = S_ISREG(attr->mode) || S_ISDIR(attr->mode)
-				  ? files_get_xattr(a->fs, attr->id, bytes_text(VFS_XATTR_DIGEST),
-						    value, sizeof value, &len)
+				  ? vfs_getxattr(a->fs, attr->id, bytes_text(VFS_XATTR_DIGEST),
+						 value, sizeof value, &len)
 				  : VS_ERR_NOENT;
 
 	if (err && err != VS_ERR_NODATA && err != VS_ERR_RANGE)
@@ -232,7 +232,7 @@ bool meta_headers_add(struct meta_headers *m, const char *name, struct bytes val
 enum vs_err meta_get(struct actor *a, uint64_t id, const char *name, void *buf, size_t cap,
 		     size_t *len)
 {
-	return files_get_xattr(a->fs, id, bytes_text(name), buf, cap, len);
+	return vfs_getxattr(a->fs, id, bytes_text(name), buf, cap, len);
 }
 
 static void add_stored(void *headers, struct bytes name, struct bytes value)

@@ -148,7 +148,7 @@ static inline const char *meta_header_name(const struct meta_headers *m, uint32_
 
 /* False: the name, the value or all together are too long. */
 bool meta_headers_add(struct meta_headers *m, const char *name, struct bytes value);
-/* files_get_xattr for the actor. */
+/* vfs_getxattr for the actor. */
 enum vs_err VS_MUST_USE meta_get(struct actor *a, uint64_t id, const char *name, void *buf,
 				 size_t cap, size_t *len);
 /* Those of object id, as far as they fit. */

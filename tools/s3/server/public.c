@@ -88,8 +88,8 @@ enum vs_err public_is_marked(const struct actor *a, uint64_t bucket, const char 
 {
 	uint8_t stored[MARK_BOUND_LEN], wanted[MARK_BOUND_LEN];
 	size_t len = 0;
-	const enum vs_err err = files_get_xattr(a->fs, v->attr.id, bytes_text(VFS_XATTR_MARK),
-						stored, sizeof stored, &len);
+	const enum vs_err err = vfs_getxattr(a->fs, v->attr.id, bytes_text(VFS_XATTR_MARK), stored,
+					     sizeof stored, &len);
 
 	*out = !err && (S_ISDIR(v->attr.mode) || (v->attr.mode & S_IROTH)) &&
 	       !bytes_cmp(bytes_of(stored, len), mark_of(bucket, key, &v->attr, wanted));

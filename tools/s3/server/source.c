@@ -96,8 +96,8 @@ static enum vs_err VS_MUST_USE confirm(const struct source *s, enum vs_err read_
 		     now.mtime_ns != then->mtime_ns))
 		return VS_ERR_STALE;
 	if (!err && now.change != then->change && s->version.has_digest)
-		err = files_get_xattr(s->actor->fs, then->id, bytes_text(VFS_XATTR_DIGEST), NULL, 0,
-				      &len);
+		err = vfs_getxattr(s->actor->fs, then->id, bytes_text(VFS_XATTR_DIGEST), NULL, 0,
+				   &len);
 	if (err == VS_ERR_NOENT || err == VS_ERR_NODATA || (!err && !len))
 		return VS_ERR_STALE;
 	return err ? err : read_err;
@@ -117,9 +117,8 @@ static enum vs_err VS_MUST_USE read_body(const struct source *s, uint64_t off, v
 	uint8_t body[VFS_PLACE_XATTR_MAX];
 	struct version now;
 	size_t body_len;
-	enum vs_err err =
-		files_get_xattr(s->actor->fs, s->version.attr.id, bytes_text(META_XATTR_BODY), body,
-				sizeof body, &body_len);
+	enum vs_err err = vfs_getxattr(s->actor->fs, s->version.attr.id,
+				       bytes_text(META_XATTR_BODY), body, sizeof body, &body_len);
 
 	if (!err)
 		err = meta_version_load(s->actor, &s->version.attr, &now);
@@ -141,7 +140,7 @@ enum vs_err source_read(struct source *s, uint64_t off, void *buf, size_t len)
 	if (!len || !s->file)
 		return len ? read_body(s, off, buf, len) : VS_OK;
 	/* The copy ends with this node's session. */
-	if (s->copy && !files_read(s->actor->fs, s->copy, off, buf, len, &got) && got == len)
+	if (s->copy && !vfs_read(s->actor->fs, s->copy, off, buf, len, &got) && got == len)
 		return VS_OK;
 	if (s->pin) {
 		err = capture_read(s->pin, off, buf, len);
@@ -149,7 +148,7 @@ enum vs_err source_read(struct source *s, uint64_t off, void *buf, size_t len)
 		if (err != VS_ERR_STALE || (!s->version.has_digest && !has_same_date(s)))
 			return err;
 	}
-	err = files_read(s->actor->fs, s->file, off, buf, len, &got);
+	err = vfs_read(s->actor->fs, s->file, off, buf, len, &got);
 	return confirm(s, err || got == len ? err : VS_ERR_STALE);
 }
 

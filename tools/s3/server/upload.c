@@ -70,8 +70,8 @@ static enum vs_err VS_MUST_USE load(struct actor *a, uint64_t root, const char *
 	enum vs_err err = files_find(a->fs, root, bytes_text(name), &out->dir);
 
 	if (!err)
-		err = files_get_xattr(a->fs, out->dir.id, bytes_text(XATTR_UPLOAD), record,
-				      sizeof record, &len);
+		err = vfs_getxattr(a->fs, out->dir.id, bytes_text(XATTR_UPLOAD), record,
+				   sizeof record, &len);
 	if (err)
 		return err;
 	/* It may be that of a later release, which must not be swept away. */
@@ -155,8 +155,8 @@ static enum vs_err VS_MUST_USE find_parent(struct actor *a, const struct upload 
 	*out = p.has_parent ? p.dir : u->dir;
 	if (p.has_parent)
 		return VS_OK;
-	err = files_get_xattr(a->fs, u->dir.id, bytes_text(META_HEADER_PREFIX UPLOAD_UMASK_HEADER),
-			      umask, sizeof umask - 1, &(size_t){0});
+	err = vfs_getxattr(a->fs, u->dir.id, bytes_text(META_HEADER_PREFIX UPLOAD_UMASK_HEADER),
+			   umask, sizeof umask - 1, &(size_t){0});
 	out->mode = S_IFDIR | (0777 & ~(uint32_t)strtoul(umask, NULL, 8));
 	if (p.dir.mode & S_ISGID)
 		out->gid = p.dir.gid;
@@ -222,8 +222,8 @@ enum vs_err upload_part_origin(struct actor *a, uint64_t part, struct upload_ori
 {
 	uint8_t value[ORIGIN_FIXED + META_ETAG_MAX] = {0};
 	size_t len;
-	const enum vs_err err = files_get_xattr(a->fs, part, bytes_text(XATTR_ORIGIN), value,
-						sizeof value - 1, &len);
+	const enum vs_err err =
+		vfs_getxattr(a->fs, part, bytes_text(XATTR_ORIGIN), value, sizeof value - 1, &len);
 
 	out->off = get_le64(value);
 	memcpy(out->etag, value + ORIGIN_FIXED, META_ETAG_MAX);
@@ -235,7 +235,7 @@ enum vs_err upload_part_audience(struct actor *a, uint64_t part, struct audience
 	uint8_t value[AUDIENCE_BYTES_MAX];
 	size_t len;
 	const enum vs_err err =
-		files_get_xattr(a->fs, part, bytes_text(XATTR_AUDIENCE), value, sizeof value, &len);
+		vfs_getxattr(a->fs, part, bytes_text(XATTR_AUDIENCE), value, sizeof value, &len);
 
 	if (!err)
 		files_intersect_audience(audience, bytes_of(value, len));
@@ -274,7 +274,7 @@ enum vs_err upload_put_part(struct actor *a, const struct upload *u, uint32_t nu
 		err = actor_place(a, &p);
 	/* A part that came after the end is swept away with the others. */
 	if (!err)
-		err = files_get_xattr(a->fs, u->dir.id, bytes_text(XATTR_UPLOAD), NULL, 0, &len);
+		err = vfs_getxattr(a->fs, u->dir.id, bytes_text(XATTR_UPLOAD), NULL, 0, &len);
 	if (!err)
 		meta_version_of(&p.attr, xattrs[0].value, out);
 	return err == VS_ERR_NODATA ? VS_ERR_NOENT : err;
