@@ -89,8 +89,7 @@ static bool is_in_memory(struct fs *fs, uint64_t id)
 {
 	struct inode *i = inode_find(&fs->table, id);
 
-	if (i)
-		inode_put(&fs->table, i);
+	inode_put(&fs->table, i);
 	return i;
 }
 

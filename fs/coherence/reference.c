@@ -26,7 +26,7 @@ void reference_prune(struct fs *fs, uint64_t id)
 
 	while (known_name_of(reference_table(fs), id, &name) &&
 	       notify_prune(fs, name.dir, bytes_of(name.text, name.len)))
-		known_drop_name(reference_table(fs), id, &name);
+		known_drop_name(reference_table(fs), id, name.dir, bytes_of(name.text, name.len));
 }
 
 /* The FORGET after a pruning arrives later, and asking the kernel saves a needless hold. */

@@ -11,6 +11,17 @@
  * interrupts, and waits with any other request for another worker.  While a marker is on its way,
  * it instead puts such requests into the *overflow* and reads on.  The others serve those first.
  *
+ * A request that may have to wait for another mount is *held*, and keeps nobody else waiting (P6).
+ * It keeps no shared thread, because it gets one of its own.  Only while many threads are free, or
+ * if no further one can be had, does it wait where it is.
+ *
+ * It keeps no directory locked.  The kernel has that lock around unlink, rmdir, rename and link.
+ * If the holder of a delegation is silent, these get ESTALE, and the kernel begins the call again
+ * (retry_estale).  Its check of the directory's permissions precedes the lock, so that GETATTR
+ * waits instead.  The kernel repeats a call only once, and names no caller in another PID
+ * namespace.  It checks a directory that moves to another parent under the locks (vfs_rename).  In
+ * those cases a request waits with the lock.
+ *
  * Thread rule: gate_serve from any worker between start and stop.
  */
 #ifndef VS_FS_GATE_H

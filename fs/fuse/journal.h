@@ -13,6 +13,7 @@
 #ifndef VS_FS_JOURNAL_H
 #define VS_FS_JOURNAL_H
 
+#include <linux/fuse.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <sys/uio.h>
@@ -26,7 +27,18 @@ struct outcome;
 #define JOURNAL_BODY_BYTES (1u << 20) /* the kernel chooses the size of a write-back */
 
 struct journal_slot {
-	uint64_t request[62]; /* it begins with zeros if the slot is free */
+	union {
+		uint64_t request[62]; /* it begins with zeros if the slot is free */
+		struct {
+			struct fuse_in_header head;
+			union {
+				uint64_t handle; /* RELEASE */
+				uint32_t flags;  /* OPEN, SETATTR */
+				struct fuse_write_in write;
+				struct fuse_copy_file_range_in copy;
+			};
+		};
+	};
 	uint64_t doomed_ns;   /* when a worker first found that it has to fail; or 0 */
 	uint32_t next;        /* in a list of the present worker: its index + 1, or 0 */
 	uint16_t body;        /* its index + 1, or 0 */

@@ -31,20 +31,18 @@ struct mount_config {
 	uint64_t root;          /* the directory that it shows (subdir.h); 0: OBJECT_ROOT */
 	const char *mountpoint; /* borrowed until mount_free */
 	/*
-	 * Program name and FUSE options ("-o", "allow_other,ro,fsname=...", "-d"):
-	 * what libfuse and mount(8) understand; options of the daemon are taken
-	 * out before.  default_permissions and subtype=veristore are added.
-	 * Borrowed during mount_new.
+	 * What libfuse and mount(8) understand ("allow_other,ro,fsname=..."), and not empty.
+	 * default_permissions and subtype=veristore are added.  Borrowed during mount_new.
 	 */
-	int argc;
-	char **argv;
+	char *options;
+	bool debug;              /* libfuse logs each request */
 	uint32_t threads;        /* at most; 0 = default (10) */
 	uint32_t read_ahead_kib; /* 0 = default (1024) */
 	uint32_t timeout_ms;     /* a request waits so long for a paused file system (fs_pause) */
 	bool idmap;              /* allow id-mapped mounts of it */
 	struct journal *journal; /* under a supervisor; else NULL */
 	int device; /* with fs_config.resumes: /dev/fuse, for which the journal is open */
-	/* Called once when the mount answers, or just before if it resumes; may be NULL. */
+	/* Called once when the mount answers, or just before if it resumes. */
 	void (*ready)(void *arg);
 	/* The session is over, but requests may still run.  May be NULL, or called repeatedly. */
 	void (*ending)(void *arg);
@@ -75,6 +73,13 @@ void mount_stop(struct mount *m);
 
 /* Of the device number that its files have; 0 until it serves. */
 uint32_t mount_minor(const struct mount *m);
+
+/* --- the request that this thread serves --- */
+
+/* Whether it is read-ahead for a process that has ended. */
+bool caller_has_ended(void);
+/* 0 if this thread may wait for the bucket; otherwise the age of its request (tier_queue.h). */
+uint32_t caller_nonblock_ms(void);
 
 /* --- under a supervisor --- */
 

@@ -2,8 +2,8 @@
 
 #include "engine/base/clock.h"
 #include "engine/base/thread_pool.h"
-#include "fs/fuse/caller.h"
 #include "fs/fuse/kernel.h"
+#include "fs/fuse/mount.h"
 #include "fs/record/record.h"
 
 #include <errno.h>
@@ -38,7 +38,7 @@ struct tier_queue {
 	bool closed;
 };
 
-/* The tier and the client library call back without an argument (caller.h). */
+/* The tier and the client library call back without an argument (mount.h). */
 static _Thread_local struct {
 	const struct fuse_request *r;
 	const struct tier_queue_request *t;

@@ -20,7 +20,7 @@ struct tier_queue_request {
 	uint64_t off;
 	size_t size;
 	struct fuse_file_info fi; /* of a write, whose data ends the request's bytes */
-	uint32_t nonblock_ms;     /* for caller.h; an attempt may change it */
+	uint32_t nonblock_ms;     /* for caller_nonblock_ms; an attempt may change it */
 };
 
 /* VS_ERR_NOMEM. */

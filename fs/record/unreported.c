@@ -23,7 +23,7 @@ static bool updates_in_place(const struct vfs_handle *h)
 
 static struct ledger_losses *losses(struct fs *fs)
 {
-	return ledger_is_open() ? ledger_losses() : &fs->records->losses;
+	return ledger_is_open() ? &ledger_memory()->losses : &fs->records->losses;
 }
 
 static _Atomic uint64_t *find(struct fs *fs, uint64_t entry)

@@ -52,5 +52,12 @@ struct resume_report {
  * After an error the process has to exit, and the next one can try again.
  */
 enum vs_err VS_MUST_USE resume_restore(struct fs *fs, struct resume_report *out);
+/*
+ * Part of that: end the step that was under way, and take what it has stored off the log.
+ * *own_change: the record's change count after either, or 0.  VS_ERR_LOST: it is unknown which
+ * writes are stored.
+ */
+enum vs_err VS_MUST_USE replay_settle(struct fs *fs, struct ledger_entry *log,
+				      uint64_t *own_change);
 
 #endif

@@ -47,11 +47,6 @@ struct batch *batch_new(void)
 	return b;
 }
 
-void batch_free(struct batch *b)
-{
-	free(b);
-}
-
 void batch_reset(struct batch *b)
 {
 	b->count = b->chunk_count = b->changes = 0;

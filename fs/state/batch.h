@@ -17,8 +17,7 @@
 
 struct batch;
 
-struct batch *batch_new(void); /* NULL: out of memory */
-void batch_free(struct batch *b);
+struct batch *batch_new(void); /* for free(); NULL: out of memory */
 void batch_reset(struct batch *b);
 
 /*

@@ -235,15 +235,6 @@ void known_forget(struct known *k, uint64_t id, uint64_t lookups)
 	mutex_unlock(&k->mutex);
 }
 
-void known_unlink(struct known *k, uint64_t dir, struct bytes name)
-{
-	if (!k)
-		return;
-	mutex_lock(&k->mutex);
-	(void)remove_entry(k, find_entry(k, dir, name));
-	mutex_unlock(&k->mutex);
-}
-
 void known_rename(struct known *k, uint64_t dir, struct bytes name, uint64_t new_dir,
 		  struct bytes new_name, bool exchange)
 {
@@ -293,15 +284,15 @@ bool known_name_of(struct known *k, uint64_t id, struct known_name *out)
 	return e;
 }
 
-void known_drop_name(struct known *k, uint64_t id, const struct known_name *name)
+void known_drop_name(struct known *k, uint64_t id, uint64_t dir, struct bytes name)
 {
 	struct entry *e;
 
 	if (!k)
 		return;
 	mutex_lock(&k->mutex);
-	e = find_entry(k, name->dir, bytes_of(name->text, name->len));
-	if (e && e->node->link.key == id)
+	e = find_entry(k, dir, name);
+	if (e && (!id || e->node->link.key == id))
 		(void)remove_entry(k, e);
 	mutex_unlock(&k->mutex);
 }

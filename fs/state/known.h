@@ -39,15 +39,14 @@ enum vs_err VS_MUST_USE known_restore(struct known *k);
 /* Count a lookup.  The name no longer stands for another object. */
 void known_add(struct known *k, uint64_t id, enum known_kind kind, uint64_t dir, struct bytes name);
 void known_forget(struct known *k, uint64_t id, uint64_t lookups);
-void known_unlink(struct known *k, uint64_t dir, struct bytes name);
 void known_rename(struct known *k, uint64_t dir, struct bytes name, uint64_t new_dir,
 		  struct bytes new_name, bool exchange);
 
 enum known_kind known_find(struct known *k, uint64_t id);
 /* The latest of its names.  False: it has none. */
 bool known_name_of(struct known *k, uint64_t id, struct known_name *out);
-/* Remove that name if it still stands for the object. */
-void known_drop_name(struct known *k, uint64_t id, const struct known_name *name);
+/* Remove that name if it still stands for the object, or with id 0 for any. */
+void known_drop_name(struct known *k, uint64_t id, uint64_t dir, struct bytes name);
 /* List up to `most` files and then as many directories, the latest first.  Returns their number. */
 uint32_t known_latest(struct known *k, uint32_t most, uint64_t *ids);
 

@@ -385,20 +385,3 @@ bool wbuf_has_copy(const struct wbuf *w, uint64_t copy)
 			return true;
 	return false;
 }
-
-void wbuf_check(const struct wbuf *w)
-{
-	uint64_t behind = 0, alloc = 0;
-
-	for (uint32_t i = 0; i < w->count; i++) {
-		const struct wbuf_piece *p = &w->v[i];
-
-		vs_assert(p->off >= behind && p->len && p->len <= p->cap); /* V1 */
-		vs_assert(p->off % WBUF_BLOCK == 0 && p->len % WBUF_BLOCK == 0 &&
-			  p->skip < WBUF_BLOCK);
-		vs_assert(p->off + p->len <= window_end(w, p->off));
-		behind = p->off + p->len;
-		alloc += p->cap;
-	}
-	vs_assert(alloc == w->alloc_bytes);
-}

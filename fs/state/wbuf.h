@@ -120,7 +120,4 @@ static inline bool wbuf_copy_is_current(const struct wbuf *w, const struct wbuf_
 	return p->copy && !p->changed && p->len == w->window_bytes;
 }
 
-/* Assert V1. */
-void wbuf_check(const struct wbuf *w);
-
 #endif

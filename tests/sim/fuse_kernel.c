@@ -580,6 +580,7 @@ struct fk *fk_mount(struct fs *fs, enum fk_version version, uint64_t seed, uint3
 	mounts[k->number] = k;
 	vs_assert(!mount_new(&(struct mount_config){.fs = fs,
 						    .mountpoint = k->mountpoint,
+						    .options = "rw",
 						    .threads = THREADS,
 						    .timeout_ms = timeout_ms,
 						    .ready = note_serving,

@@ -61,14 +61,14 @@ static void *stopper(void *arg)
 
 static int serve(int ready_fd)
 {
-	static char prog[] = "veristore";
-	char *argv[] = {prog};
 	struct store_config sc = {.cache_bytes = 32u << 20, .create = true};
 	struct store_report report;
 	struct replica_config rc = {0};
 	struct fs_config fc = {.commit_ms = 500, .dirty_bytes = 16u << 20};
-	struct mount_config mc = {
-		.mountpoint = mnt, .argc = 1, .argv = argv, .ready = ready, .arg = &ready_fd};
+	struct mount_config mc = {.mountpoint = mnt,
+				  .options = "rw",
+				  .ready = ready,
+				  .arg = &ready_fd};
 	char text[256] = "";
 	pthread_t thread;
 	sigset_t set;

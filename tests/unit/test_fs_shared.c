@@ -16,7 +16,7 @@
 #include "fs/draft/receipt.h"
 #include "fs/ops/writeback.h"
 #include "fs/record/aside.h"
-#include "fs/resume/replay.h"
+#include "fs/resume/resume.h"
 #include "tests/unit/test_fs_util.h"
 
 #define BYTES 24u

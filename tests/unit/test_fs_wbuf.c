@@ -66,6 +66,23 @@ static void cut_both(struct wbuf *w, struct model *m, struct rnd *r)
 		m->dirty[b] = false;
 }
 
+static void wbuf_check(const struct wbuf *w)
+{
+	uint64_t behind = 0, alloc = 0;
+
+	for (uint32_t i = 0; i < w->count; i++) {
+		const struct wbuf_piece *p = &w->v[i];
+
+		vs_assert(p->off >= behind && p->len && p->len <= p->cap); /* V1 */
+		vs_assert(p->off % WBUF_BLOCK == 0 && p->len % WBUF_BLOCK == 0 &&
+			  p->skip < WBUF_BLOCK);
+		vs_assert(p->off % w->window_bytes + p->len <= w->window_bytes);
+		behind = p->off + p->len;
+		alloc += p->cap;
+	}
+	vs_assert(alloc == w->alloc_bytes);
+}
+
 static void compare(const struct wbuf *w, const struct model *m)
 {
 	static uint8_t seen[FILE_BYTES];

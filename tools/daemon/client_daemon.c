@@ -5,7 +5,7 @@
 #include "engine/base/env_posix.h"
 #include "engine/base/worker.h"
 #include "fs/coherence/lock.h"
-#include "fs/fuse/caller.h"
+#include "fs/fuse/mount.h"
 #include "fs/fuse/subdir.h"
 #include "tools/common/advice.h"
 #include "tools/common/logfile.h"

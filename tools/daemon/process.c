@@ -434,10 +434,8 @@ static void ready(void *arg)
 
 bool process_mount(struct process *p, struct fs *fs, uint64_t root, bool may_wait)
 {
-	static char name[] = "veristore", dash_o[] = "-o", dash_d[] = "-d";
 	const struct config *c = &p->config;
 	char options[OPTIONS_MAX], text[CONFIG_WHY_MAX] = "";
-	char *argv[] = {name, dash_o, options, c->debug ? dash_d : NULL, NULL};
 	struct mount_config mc = {
 		.fs = fs,
 		.root = root,
@@ -445,8 +443,8 @@ bool process_mount(struct process *p, struct fs *fs, uint64_t root, bool may_wai
 		.read_ahead_kib = config_is_client_source(c->source) ? CLIENT_READ_AHEAD_KIB : 0,
 		.timeout_ms = c->cluster.timeout_s * 1000,
 		.mountpoint = p->place.path,
-		.argc = c->debug ? 4 : 3,
-		.argv = argv,
+		.options = options,
+		.debug = c->debug,
 		.idmap = c->idmap,
 		.journal = supervised_memory() ? &supervised_memory()->journal : NULL,
 		.device = SUPERVISION_FD_DEVICE,

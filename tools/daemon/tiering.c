@@ -1,6 +1,6 @@
 #include "tools/daemon/tiering.h"
 
-#include "fs/fuse/caller.h"
+#include "fs/fuse/mount.h"
 #include "tools/common/logfile.h"
 #include "tools/s3/client/s3.h"
 #include "tools/supervise/supervised.h"
