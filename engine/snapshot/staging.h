@@ -9,7 +9,9 @@
  * names in rdev, if any, must be sealed (restore.h).
  *
  * A copy need not have all.  A *marked* directory has only the names that are to change, and a
- * marked FIFO stands for a name that is to go.  Neither ever becomes a live file.
+ * marked FIFO stands for a name that is to go.  Neither ever becomes a live file.  A directory's
+ * mark holds for one live directory.  In place of its birth time, it has that one's id, or the
+ * complement of that if both must admit the same users, or 0 once that one is restored.
  *
  * Thread rule: one thread per object.
  */
@@ -72,9 +74,25 @@ void staging_txn_check(const struct staging *g, struct txn *t);
 
 /* --- moving entries, for the transaction that puts the copy in place --- */
 
-enum vs_err VS_MUST_USE staging_is_marked(struct keyspace *live, uint64_t id, bool *out);
-/* Add the marking of a directory that exists and is not marked. */
-void staging_txn_mark(struct txn *t, uint64_t dir);
+/* What a copy means for the live file of its name. */
+enum staging_role {
+	STAGING_COMPLETE, /* it is not marked */
+	STAGING_REMOVAL,
+	STAGING_CHANGES,  /* the names that are to change in that directory */
+	STAGING_OUTDATED, /* those of another directory, or of one that admitted other users */
+	STAGING_DONE,
+};
+
+/* id: of the live file, or 0. */
+enum vs_err VS_MUST_USE staging_get_role(struct keyspace *live, uint64_t copy, uint64_t id,
+					 enum staging_role *out);
+/* Whether two directories may admit different users. */
+enum vs_err VS_MUST_USE staging_compare_access(struct keyspace *const view[2],
+					       const struct snapshot_file f[2], bool *differ);
+/* Add the marking of a directory that exists and is not marked, for the live directory id. */
+void staging_txn_mark(struct txn *t, uint64_t dir, uint64_t id, bool has_same_access);
+/* Add that nothing is left to do for a marked directory. */
+void staging_txn_mark_done(struct txn *t, uint64_t dir);
 /* Add the deletion of a marked FIFO. */
 void staging_txn_drop_removal(struct txn *t, uint64_t dir, struct bytes name,
 			      const struct object_entry *e);

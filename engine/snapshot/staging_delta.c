@@ -12,7 +12,7 @@
 
 /* A directory above the visited name.  The tag of a visit is the index of its directory. */
 struct level {
-	uint64_t from;
+	uint64_t from, live;
 	uint64_t copy;             /* 0: nothing in it has differed yet */
 	size_t name_off, name_len; /* in the path of a visit */
 };
@@ -112,6 +112,19 @@ static enum vs_err compare(const struct comparison *c, const struct snapshot_fil
 	return err == VS_ERR_NOENT ? snapshot_compare_keys(c->walk.view, f, differ) : err;
 }
 
+/* Take the live side from the visit of a directory below which nothing is kept. */
+static enum vs_err drop_if_access_differs(const struct comparison *c, struct snapshot_file f[2])
+{
+	bool differ = false;
+	const enum vs_err err = f[0].id && f[1].id && S_ISDIR(f[0].o.mode)
+					? staging_compare_access(c->walk.view, f, &differ)
+					: VS_OK;
+
+	if (differ)
+		f[1].id = 0;
+	return err;
+}
+
 /* --- files with several names --- */
 
 static bool has_several_names(const struct snapshot_file f[2])
@@ -133,8 +146,10 @@ static enum vs_err note_link(void *arg, struct snapshot_visit *v)
 	bool differ;
 	enum vs_err err = step(c);
 
-	if (err || staging_omits(c->g, v) || !has_several_names(f))
+	if (err || staging_omits(c->g, v))
 		return err;
+	if (!has_several_names(f))
+		return drop_if_access_differs(c, v->file);
 	err = compare(c, f, &differ);
 	if (err || differ)
 		return err;
@@ -256,7 +271,7 @@ static enum vs_err copy_levels(struct comparison *c, size_t depth, struct bytes 
 		if (err)
 			return err;
 		c->g->files--; /* it was counted when it was visited */
-		staging_txn_mark(&c->g->txn, l->copy);
+		staging_txn_mark(&c->g->txn, l->copy, l->live, true);
 	}
 	return VS_OK;
 }
@@ -266,8 +281,8 @@ static enum vs_err enter(struct comparison *c, struct snapshot_visit *v, uint64_
 {
 	if (!array_reserve(c->levels, c->levels_cap, v->tag + 2))
 		return VS_ERR_NOMEM;
-	c->levels[++v->tag] =
-		(struct level){v->file[0].id, copy, v->path.len - v->name.len, v->name.len};
+	c->levels[++v->tag] = (struct level){v->file[0].id, v->file[1].id, copy,
+					     v->path.len - v->name.len, v->name.len};
 	return VS_OK;
 }
 
@@ -299,8 +314,10 @@ static enum vs_err visit(void *arg, struct snapshot_visit *v)
 
 	if (err || (!f[0].id && !f[1].id && !v->is_hidden[1]) || staging_omits(c->g, v))
 		return err;
-	err = has_several_names(f) ? compare_link(c, f, &differ, &is_counted)
-				   : compare(c, f, &differ);
+	err = drop_if_access_differs(c, v->file);
+	if (!err)
+		err = has_several_names(f) ? compare_link(c, f, &differ, &is_counted)
+					   : compare(c, f, &differ);
 	if (err)
 		return err;
 	if (f[0].id && f[1].id && S_ISDIR(f[0].o.mode) && S_ISDIR(f[1].o.mode)) {
@@ -338,7 +355,7 @@ enum vs_err staging_copy_delta(struct staging *g, struct staging_delta *d)
 	if (d->in_use_count)
 		qsort(d->in_use, d->in_use_count, sizeof *d->in_use, by_id);
 	if (d->live && !d->only_counts)
-		staging_txn_mark(&g->txn, g->copies);
+		staging_txn_mark(&g->txn, g->copies, d->live, false);
 	err = snapshot_walk(&c->walk);
 	if (!err)
 		err = flush_times(c);
@@ -346,4 +363,32 @@ enum vs_err staging_copy_delta(struct staging *g, struct staging_delta *d)
 	free(c->levels);
 	free(c);
 	return err;
+}
+
+/* The tag of a visit is the live directory. */
+static enum vs_err check_mark(void *arg, struct snapshot_visit *v)
+{
+	struct staging *g = arg;
+	struct snapshot_file *copy = &v->file[0];
+	struct object_entry live = {0};
+	enum staging_role role = STAGING_COMPLETE;
+	enum vs_err err;
+
+	if (!S_ISDIR(copy->o.mode))
+		return staging_renew(g);
+	err = object_lookup(g->live, v->tag, v->name, &live);
+	v->tag = err ? 0 : live.object;
+	if (!err || err == VS_ERR_NOENT)
+		err = staging_get_role(g->live, copy->id, v->tag, &role);
+	if (role == STAGING_COMPLETE)
+		copy->id = 0;
+	return err ? err : role == STAGING_OUTDATED ? VS_ERR_CHANGED : staging_renew(g);
+}
+
+enum vs_err staging_check_delta(struct staging *g, uint64_t live)
+{
+	const struct snapshot_walk w = {
+		.view = {g->live}, .dir = {g->copies}, .tag = live, .visit = check_mark, .arg = g};
+
+	return snapshot_walk(&w);
 }

@@ -5,7 +5,8 @@
  * A live file is kept if its attributes and extents are those of the snapshot's file, whatever its
  * id.  If only the access time differs, that is set at once.  A file with several names is kept
  * only if the tree has all of them, and they are the same on both sides.  A public S3 object is
- * never kept, because a restore makes it private.
+ * never kept, because a restore makes it private.  Nothing is kept below a directory that admits
+ * other users than the snapshot's, because what programs add to it meanwhile would be exposed.
  *
  * The directories at the top are always copied, so that the restore dates all that is below them.
  *
@@ -30,5 +31,7 @@ struct staging_delta {
 
 /* Fill g->copies.  g->files and g->bytes also count what is kept.  The errors of staging.h. */
 enum vs_err VS_MUST_USE staging_copy_delta(struct staging *g, struct staging_delta *d);
+/* VS_ERR_CHANGED: a mark in the finished copy for the directory `live` is outdated. */
+enum vs_err VS_MUST_USE staging_check_delta(struct staging *g, uint64_t live);
 
 #endif

@@ -42,7 +42,7 @@ struct restore_result {
  * return.  progress may be NULL.  Besides the errors of replica_propose:
  *   NOENT   the snapshot has no such path    NOTDIR  a name above it is not a directory
  *   INVAL   the path has "." or ".."         PERM    an immutable or append-only file is in the way
- *   BUSY    a missing parent has appeared    STALE   the snapshot was deleted
+ *   BUSY    a directory changed meanwhile    STALE   the snapshot was deleted
  *   NXIO    a volume was deleted since       ISDIR   the name of a file is now that of a volume
  *   LOCKED  the restore of a directory above it is not finished
  *   NOTSUP  the path is in a bucket that is versioned, or was then
@@ -70,7 +70,7 @@ enum vs_err VS_MUST_USE vfs_replace(struct fs *fs, struct bytes path,
 				    const struct restore_copy *written,
 				    const struct vs_progress *progress, struct restore_result *out);
 
-/* Finish interrupted restores, and remove what they left (restore_resume.c).  Their errors. */
+/* Finish interrupted restores, and remove what they left.  Their errors; BUSY may end one. */
 enum vs_err VS_MUST_USE vfs_restore_sweep(struct fs *fs, const struct vs_progress *progress);
 /*
  * The path of a restore that has changed some files and is not finished; with a snapshot, of one

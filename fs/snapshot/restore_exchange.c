@@ -68,7 +68,15 @@ static void name_set(struct entry_name *name, struct bytes text)
 	name->len = (uint16_t)text.len;
 }
 
-/* t begins with staging_txn_check.  is_all: it leaves nothing for after a crash. */
+static void begin_txn(const struct restore *r, struct txn *t)
+{
+	txn_reset(t);
+	staging_txn_check(&r->staging, t);
+	if (r->whole)
+		staging_txn_check(r->whole, t);
+}
+
+/* t is from begin_txn.  is_all: it leaves nothing for after a crash. */
 static enum vs_err VS_MUST_USE propose(struct restore *r, struct txn *t, bool is_all)
 {
 	const bool records = !is_all && !r->is_recorded && restore_may_record(r->fs);
@@ -84,11 +92,16 @@ static enum vs_err VS_MUST_USE propose(struct restore *r, struct txn *t, bool is
 								.lacks_settings = r->lacks_settings,
 								.above = r->above,
 								.rest = r->rest});
+	/* From now on the part is done or has its own record, so the whole must not repeat it. */
+	if (r->whole && !r->is_recorded)
+		restore_record_txn_put(t, &(struct restore_record){.top = r->whole->top,
+								   .snapshot = r->snapshot,
+								   .volume = r->part + 1});
 	if (restore_may_record(r->fs))
 		restore_record_txn_note_change(t);
 	err = txn_is_empty(t) ? VS_OK : keyspace_propose(r->fs->keys, t, &outcome);
 	r->is_recorded |= records && !err;
-	return err == VS_ERR_COND && !outcome.failed_item ? VS_ERR_STALE : err;
+	return err == VS_ERR_COND && outcome.failed_item < (r->whole ? 2u : 1u) ? VS_ERR_STALE : err;
 }
 
 /* For as long as the directory has entries of both versions. */
@@ -98,7 +111,7 @@ static enum vs_err VS_MUST_USE narrow_access(struct restore *r, uint64_t live, u
 	enum vs_err err;
 
 	txn_init(&t);
-	staging_txn_check(&r->staging, &t);
+	begin_txn(r, &t);
 	err = restore_txn_narrow(r->fs, &t, live, copy);
 	if (!err && !txn_is_empty(&t) && !(err = propose(r, &t, false)))
 		vfs_changed(r->fs, live, bytes_of("", 0), 0);
@@ -337,7 +350,7 @@ static enum vs_err VS_MUST_USE find_next_name(struct exchange *x, struct entry_n
 		if (err && err != VS_ERR_END)
 			return err == VS_ERR_NOENT ? VS_OK : err;
 		if (err) {
-			staging_txn_mark(&x->txn, l->copy);
+			staging_txn_mark(&x->txn, l->copy, l->live, false);
 			x->next.is_clearing = false;
 			x->next.last.len = out->len = 0;
 		}
@@ -394,7 +407,7 @@ static enum vs_err VS_MUST_USE take_step(struct exchange *x, size_t *lowest_dept
 	struct object_entry live = {0}, copy = {0};
 	struct restore *r = x->r;
 	struct entry_name name;
-	bool is_marked = false;
+	enum staging_role role = STAGING_COMPLETE;
 	enum vs_err err = find_next_name(x, &name);
 
 	x->next.is_complete = err == VS_ERR_END && !x->next.depth;
@@ -407,7 +420,7 @@ static enum vs_err VS_MUST_USE take_step(struct exchange *x, size_t *lowest_dept
 	if (!err)
 		err = look_up(x, x->in.from, name_bytes(&name), &copy);
 	if (!err && copy.object)
-		err = staging_is_marked(x->keys, copy.object, &is_marked);
+		err = staging_get_role(x->keys, copy.object, live.object, &role);
 	if (err)
 		return err;
 	if (is_dir(&live) && is_dir(&copy) && *lowest_depth < x->done.depth)
@@ -419,12 +432,12 @@ static enum vs_err VS_MUST_USE take_step(struct exchange *x, size_t *lowest_dept
 		return !r->name.len && (err == VS_ERR_BUSY || err == VS_ERR_NOTSUP) ? VS_OK : err;
 	if (live.object && is_missing_parent(x))
 		return VS_ERR_BUSY;
+	r->has_missed |= role == STAGING_OUTDATED;
+	if (role == STAGING_OUTDATED || role == STAGING_DONE)
+		return VS_OK;
 	if (is_dir(&live) && is_dir(&copy))
-		return descend(x, &live, copy.object, is_marked);
-	if (!is_dir(&copy) || !is_marked)
-		return exchange_entry(x, name_bytes(&name), live.object, &copy, is_marked);
-	r->has_missed = true;
-	return VS_OK;
+		return descend(x, &live, copy.object, role == STAGING_CHANGES);
+	return exchange_entry(x, name_bytes(&name), live.object, &copy, role == STAGING_REMOVAL);
 }
 
 static enum vs_err VS_MUST_USE build(struct exchange *x)
@@ -435,8 +448,7 @@ static enum vs_err VS_MUST_USE build(struct exchange *x)
 
 	if (err)
 		return err == VS_ERR_NOENT ? VS_ERR_NOTDIR : err;
-	txn_reset(&x->txn);
-	staging_txn_check(&x->r->staging, &x->txn);
+	begin_txn(x->r, &x->txn);
 	x->next = x->done;
 	x->finished_count = 0;
 	x->replaces = false;
@@ -458,15 +470,18 @@ static void tell_kernel(const struct exchange *x)
 			vfs_changed(x->r->fs, e->object, e->name, 0);
 }
 
-static enum vs_err VS_MUST_USE finish_directories(const struct exchange *x)
+static enum vs_err VS_MUST_USE finish_directories(struct exchange *x)
 {
 	enum vs_err err = VS_OK;
 
+	begin_txn(x->r, &x->txn);
 	for (uint32_t n = 0; n < x->finished_count && !err; n++) {
 		err = restore_attributes(x->r, x->finished[n].live, x->finished[n].copy);
 		vfs_changed(x->r->fs, x->finished[n].live, bytes_of("", 0), 0);
+		staging_txn_mark_done(&x->txn, x->finished[n].copy);
 	}
-	return err;
+	return err || !x->finished_count || x->done.is_complete ? err
+								: propose(x->r, &x->txn, false);
 }
 
 static enum vs_err VS_MUST_USE exchange_some(struct exchange *x)
@@ -497,7 +512,7 @@ static enum vs_err VS_MUST_USE exchange_some(struct exchange *x)
 enum vs_err restore_exchange(struct restore *r)
 {
 	struct exchange *x = calloc(1, sizeof *x);
-	bool is_marked = false;
+	enum staging_role role = STAGING_COMPLETE;
 	enum vs_err err;
 
 	if (!x || !array_reserve(x->levels, x->levels_cap, 1)) {
@@ -510,8 +525,8 @@ enum vs_err restore_exchange(struct restore *r)
 	*x->levels = (struct level){.live = r->dir, .copy = r->staging.copies};
 	r->staging.snapshot = 0; /* the copy no longer needs it */
 	txn_init(&x->txn);
-	err = staging_is_marked(x->keys, r->staging.copies, &is_marked);
-	x->done.is_clearing = !r->name.len && !is_marked;
+	err = staging_get_role(x->keys, r->staging.copies, r->dir, &role);
+	x->done.is_clearing = !r->name.len && role == STAGING_COMPLETE;
 	/* Only a sweep may interrupt it, because the next one goes on. */
 	while (!err && !(err = exchange_some(x)) && !x->done.is_complete)
 		err = staging_step(&r->staging) || !r->is_resumed ? staging_renew(&r->staging)

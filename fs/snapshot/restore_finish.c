@@ -18,7 +18,8 @@ enum vs_err restore_check_others(const struct restore *r, bool supersedes)
 	enum vs_err err;
 
 	while (!(err = restore_record_next(r->fs->keys, other.top, &stored, &other))) {
-		if (other.snapshot ? other.top == r->whole : other.volume != r->staging.volume)
+		if (other.snapshot ? r->whole && other.top == r->whole->top
+				   : other.volume != r->staging.volume)
 			continue;
 		if (is_at_or_below(restore_record_path(&other), path))
 			err = supersedes ? restore_record_cancel(r->fs->keys, other.top) : VS_OK;
@@ -55,9 +56,9 @@ enum vs_err restore_finish(struct restore *r, enum vs_err err)
 		err = check_comparison(r);
 	if (!err)
 		err = restore_exchange(r);
-	/* A caller who hears of a refusal decides what follows.  A resumed restore has none. */
+	/* A caller who hears of a refusal decides what follows. */
 	r->result.goes_on = r->is_recorded;
-	if (r->is_recorded && (!err || (restore_is_refusal(err) && !r->is_resumed)))
+	if (r->is_recorded && (!err || (restore_is_refusal(err) && !r->has_no_caller)))
 		r->result.goes_on = restore_record_end(&r->staging) != VS_OK && err;
 	if (!err)
 		err = replica_sync(fs->replica, replica_last_index(fs->replica));
@@ -66,5 +67,6 @@ enum vs_err restore_finish(struct restore *r, enum vs_err err)
 		(void)!restore_seal(fs, r->mirror, r->progress);
 	if (r->staging.top && err != VS_ERR_NO_QUORUM && !(r->is_recorded && err == VS_ERR_STALE))
 		(void)!vfs_restore_discard(fs, r->staging.top, r->progress);
-	return !err && r->has_missed && !r->copies_all ? VS_ERR_CHANGED : err;
+	r->result.partial |= r->has_missed;
+	return !err && r->has_missed ? VS_ERR_BUSY : err;
 }

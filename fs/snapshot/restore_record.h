@@ -23,7 +23,7 @@
 struct restore_record {
 	uint64_t top;
 	uint64_t snapshot; /* only of a whole, which has no other field but `volume` */
-	uint64_t volume;   /* of a whole: those with lower ids are done */
+	uint64_t volume;   /* of a whole: those with lower ids are done or recorded */
 	uint64_t dir, copies;
 	bool lacks_settings;      /* a program has written the copy */
 	struct bytes above, rest; /* the path of dir, and what follows it */

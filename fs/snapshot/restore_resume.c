@@ -40,6 +40,7 @@ static enum vs_err resume_if_abandoned(struct fs *fs, const struct restore_recor
 			    .progress = progress,
 			    .copies_all = true,
 			    .is_resumed = true,
+			    .has_no_caller = true,
 			    .staging = {.live = fs->keys,
 					.session = fs->session,
 					.volume = record->volume,

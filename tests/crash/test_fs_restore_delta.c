@@ -462,12 +462,101 @@ static void an_outdated_comparison_is_not_used(void **state)
 	world_free(&w);
 }
 
+static void swap_directory(const char *name)
+{
+	OK(vfs_rename(w.fs, &w.c, top, nm(name), top, nm("moved"), 0));
+	make_dir(&w, top, name);
+}
+
+static void swap_the_changed_directory(uint64_t snapshot)
+{
+	(void)snapshot;
+	swap_directory("0");
+}
+
+static void close_directory(void)
+{
+	set(id_of(&w, top, "0"), (struct vfs_setattr){.set = VFS_SET_MODE, .mode = 0700});
+}
+
+static void add_a_secret(uint64_t snapshot)
+{
+	(void)snapshot;
+	close_directory();
+	make_file(&w, id_of(&w, top, "0"), "secret", "text");
+}
+
+static void restore_despite(uint64_t snapshot, void (*act)(uint64_t snapshot))
+{
+	struct interference i = {act, snapshot};
+
+	(void)restore(snapshot, &(struct vs_progress){interfere, &i});
+	assert_null(i.act);
+}
+
+static void another_directory_of_that_name_gets_all(void **state)
+{
+	const uint64_t snapshot = build_evenly();
+
+	(void)state;
+	overwrite_unseen(file_in("0"));
+	restore_despite(snapshot, swap_the_changed_directory);
+	world_free(&w);
+}
+
+/* It is closed before the comparison, and then after it.  One of its files has a name outside. */
+static void a_directory_is_not_opened_with_a_secret_in_it(void **state)
+{
+	const uint64_t snapshot = build_evenly();
+
+	(void)state;
+	close_directory();
+	restore_despite(snapshot, add_a_secret);
+	assert_int_equal(count_kept(), before.count - 11);
+	overwrite_unseen(file_in("0"));
+	restore_despite(snapshot, add_a_secret);
+	world_free(&w);
+}
+
+static bool swap_once_begun(void *arg, uint64_t done, uint64_t total)
+{
+	(void)arg;
+	(void)done;
+	(void)total;
+	if (!vfs_restore_find_unfinished(w.fs, 0, NULL, 0) && !id_of(&w, top, "moved"))
+		swap_directory("99");
+	return true;
+}
+
+static void a_directory_that_moves_during_the_exchange_is_reported(void **state)
+{
+	const uint64_t snapshot = build_evenly();
+	struct restore_result result;
+	uint64_t replaced;
+
+	(void)state;
+	for (uint32_t d = 0; d < 100; d++)
+		overwrite_unseen(file_in(number(d)));
+	replaced = file_in("98");
+	assert_int_equal(vfs_restore(w.fs, snapshot, nm("top"),
+				     &(struct vs_progress){swap_once_begun, NULL}, &result),
+			 VS_ERR_BUSY);
+	assert_true(result.partial && result.replaced && !result.goes_on);
+	assert_int_not_equal(file_in("98"), replaced);
+	assert_int_equal(file_in("99"), 0);
+	(void)restore(snapshot, NULL);
+	world_free(&w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(the_cost_follows_the_change),
 		cmocka_unit_test(open_and_public_files_are_replaced),
 		cmocka_unit_test(an_outdated_comparison_is_not_used),
+		cmocka_unit_test(another_directory_of_that_name_gets_all),
+		cmocka_unit_test(a_directory_is_not_opened_with_a_secret_in_it),
+		cmocka_unit_test(a_directory_that_moves_during_the_exchange_is_reported),
 		cmocka_unit_test(random_changes_are_undone),
 		cmocka_unit_test(a_crash_at_any_write_is_harmless),
 	};

@@ -227,10 +227,88 @@ static void it_needs_neither_the_snapshot_nor_the_directory_it_was_in(void **sta
 	OK(snapshot_delete(w.store, 0, nm("s")));
 	OK(vfs_rename(w.fs, &w.c, id_of(&w, OBJECT_ROOT, "plain"), nm(subdirs[0]), OBJECT_ROOT,
 		      nm("moved"), 0));
+	assert_int_equal(vfs_restore_sweep(w.fs, NULL), VS_ERR_BUSY);
 	finish();
 	assert_true(holds(id_of(&w, OBJECT_ROOT, "plain"), false));
 	assert_true(holds(subdir(0, 1), false));
 	world_free(&w);
+}
+
+static bool cut_after_first_subdir(void *arg, uint64_t done, uint64_t total)
+{
+	(void)arg;
+	(void)done;
+	(void)total;
+	if (holds(subdir(0, 0), false))
+		env_mem_fail_at(w.env, 1, ENV_MEM_FAIL_POWER);
+	return true;
+}
+
+static void a_finished_directory_is_left_alone(void **state)
+{
+	const struct vfs_setattr closed = {.set = VFS_SET_MODE, .mode = 0700};
+	const uint64_t snapshot = build(1);
+
+	(void)state;
+	assert_int_not_equal(vfs_restore(w.fs, snapshot, nm("plain"),
+					 &(struct vs_progress){cut_after_first_subdir, NULL},
+					 &(struct restore_result){0}),
+			     VS_OK);
+	env_mem_power_off(w.env);
+	world_revive(&w, ENV_MEM_KEEP);
+	assert_true(is_unfinished() && holds(subdir(0, 0), false));
+	OK(vfs_setattr(w.fs, &w.c, subdir(0, 0), &closed, &(struct vfs_attr){0}));
+	finish();
+	assert_int_equal(attr_of(&w, subdir(0, 0)).mode & 0777, 0700);
+	assert_true(holds(subdir(0, 1), false));
+	world_free(&w);
+}
+
+static uint64_t locked_file(size_t top)
+{
+	return id_of(&w, id_of(&w, OBJECT_ROOT, tops[top]), "locked");
+}
+
+/* Only the snapshot has an immutable file, in each part. */
+static uint64_t build_immutable(void)
+{
+	struct vfs_call root = {.uid = 0};
+	struct snapshot_record snapshot;
+
+	w = (struct world){.env = env_mem_new(1), .stepped = true, .cache_bytes = 4u << 20};
+	world_up(&w);
+	make_dir(&w, OBJECT_ROOT, tops[0]);
+	for (size_t t = 0; t < 3; t++) {
+		if (t)
+			make_volume(tops[t]);
+		make_file(&w, id_of(&w, OBJECT_ROOT, tops[t]), "locked", "text");
+		OK(vfs_set_flags(w.fs, &root, locked_file(t), OBJECT_IMMUTABLE));
+	}
+	OK(snapshot_create(w.store, 0, nm("s"), SNAPSHOT_MANUAL, true, &snapshot));
+	for (size_t t = 0; t < 3; t++) {
+		OK(vfs_set_flags(w.fs, &root, locked_file(t), 0));
+		OK(vfs_unlink(w.fs, &w.c, id_of(&w, OBJECT_ROOT, tops[t]), nm("locked")));
+	}
+	world_remount(&w);
+	return snapshot.id;
+}
+
+static void no_part_is_repeated(void **state)
+{
+	bool is_done = false;
+
+	(void)state;
+	for (uint64_t k = 1; !is_done; k++) {
+		bool is_begun;
+
+		interrupt(build_immutable(), "/", k);
+		is_done = !is_unfinished() && locked_file(0);
+		is_begun = is_done || is_unfinished();
+		finish();
+		for (size_t t = 0; t < 3; t++)
+			assert_int_equal(locked_file(t) != 0, is_begun);
+		world_free(&w);
+	}
 }
 
 static void a_restore_takes_few_entries(void **state)
@@ -249,6 +327,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_restore_takes_few_entries),
+		cmocka_unit_test(a_finished_directory_is_left_alone),
+		cmocka_unit_test(no_part_is_repeated),
 		cmocka_unit_test(a_directory_is_finished),
 		cmocka_unit_test(the_root_is_finished_in_every_volume),
 		cmocka_unit_test(a_later_restore_is_not_undone),
