@@ -147,12 +147,17 @@ static enum vs_err VS_MUST_USE txn_copy_fields(struct pair *p, struct txn *t)
 	return VS_OK;
 }
 
-enum vs_err restore_attributes(const struct restore *r, uint64_t live, uint64_t copy)
+enum vs_err restore_attributes(struct restore *r, uint64_t live, uint64_t copy)
 {
 	struct pair p = {.fs = r->fs, .id = {live, copy}, .lacks_settings = r->lacks_settings};
-	enum vs_err err = keyspace_walk_id(r->fs->keys, KEY_XATTR, live, copy_xattr, &p);
+	enum staging_role role = STAGING_CHANGES;
+	enum vs_err err = staging_get_role(r->fs->keys, copy, live, &role);
 	struct update u;
 
+	r->has_missed |= role == STAGING_OUTDATED;
+	if (err || role == STAGING_OUTDATED)
+		return err;
+	err = keyspace_walk_id(r->fs->keys, KEY_XATTR, live, copy_xattr, &p);
 	if (!err)
 		err = keyspace_walk_id(r->fs->keys, KEY_XATTR, copy, copy_xattr, &p);
 	if (!err) {

@@ -101,7 +101,8 @@ static enum vs_err VS_MUST_USE propose(struct restore *r, struct txn *t, bool is
 		restore_record_txn_note_change(t);
 	err = txn_is_empty(t) ? VS_OK : keyspace_propose(r->fs->keys, t, &outcome);
 	r->is_recorded |= records && !err;
-	return err == VS_ERR_COND && outcome.failed_item < (r->whole ? 2u : 1u) ? VS_ERR_STALE : err;
+	return err == VS_ERR_COND && outcome.failed_item < (r->whole ? 2u : 1u) ? VS_ERR_STALE
+										: err;
 }
 
 /* For as long as the directory has entries of both versions. */
@@ -476,12 +477,15 @@ static enum vs_err VS_MUST_USE finish_directories(struct exchange *x)
 
 	begin_txn(x->r, &x->txn);
 	for (uint32_t n = 0; n < x->finished_count && !err; n++) {
-		err = restore_attributes(x->r, x->finished[n].live, x->finished[n].copy);
-		vfs_changed(x->r->fs, x->finished[n].live, bytes_of("", 0), 0);
-		staging_txn_mark_done(&x->txn, x->finished[n].copy);
+		const uint64_t live = x->finished[n].live, copy = x->finished[n].copy;
+
+		err = restore_attributes(x->r, live, copy);
+		vfs_changed(x->r->fs, live, bytes_of("", 0), 0);
+		/* A resumed walk has to find an outdated mark again. */
+		if (!x->r->has_missed && !x->done.is_complete)
+			staging_txn_mark_done(&x->txn, copy);
 	}
-	return err || !x->finished_count || x->done.is_complete ? err
-								: propose(x->r, &x->txn, false);
+	return err || txn_is_empty(&x->txn) ? err : propose(x->r, &x->txn, false);
 }
 
 static enum vs_err VS_MUST_USE exchange_some(struct exchange *x)

@@ -528,16 +528,22 @@ static bool swap_once_begun(void *arg, uint64_t done, uint64_t total)
 	return true;
 }
 
-static void a_directory_that_moves_during_the_exchange_is_reported(void **state)
+/* It takes several transactions to undo. */
+static uint64_t build_with_many_changes(void)
 {
 	const uint64_t snapshot = build_evenly();
-	struct restore_result result;
-	uint64_t replaced;
 
-	(void)state;
 	for (uint32_t d = 0; d < 100; d++)
 		overwrite_unseen(file_in(number(d)));
-	replaced = file_in("98");
+	return snapshot;
+}
+
+static void a_directory_that_moves_during_the_exchange_is_reported(void **state)
+{
+	const uint64_t snapshot = build_with_many_changes(), replaced = file_in("98");
+	struct restore_result result;
+
+	(void)state;
 	assert_int_equal(vfs_restore(w.fs, snapshot, nm("top"),
 				     &(struct vs_progress){swap_once_begun, NULL}, &result),
 			 VS_ERR_BUSY);
@@ -545,6 +551,67 @@ static void a_directory_that_moves_during_the_exchange_is_reported(void **state)
 	assert_int_not_equal(file_in("98"), replaced);
 	assert_int_equal(file_in("99"), 0);
 	(void)restore(snapshot, NULL);
+	world_free(&w);
+}
+
+static bool close_once_begun(void *arg, uint64_t done, uint64_t total)
+{
+	(void)arg;
+	(void)done;
+	(void)total;
+	if (!vfs_restore_find_unfinished(w.fs, 0, NULL, 0) && !id_of(&w, top, "secret")) {
+		set(top, (struct vfs_setattr){.set = VFS_SET_MODE, .mode = 0700});
+		make_file(&w, top, "secret", "text");
+	}
+	return true;
+}
+
+static void a_directory_that_is_closed_during_the_exchange_stays_closed(void **state)
+{
+	const uint64_t snapshot = build_with_many_changes();
+
+	(void)state;
+	assert_int_equal(vfs_restore(w.fs, snapshot, nm("top"),
+				     &(struct vs_progress){close_once_begun, NULL},
+				     &(struct restore_result){0}),
+			 VS_ERR_BUSY);
+	assert_int_equal(attr_of(&w, top).mode & 0777, 0700);
+	(void)restore(snapshot, NULL);
+	world_free(&w);
+}
+
+/* It cuts the power when the directory that holds the swapped one is finished. */
+static bool swap_and_cut(void *later, uint64_t done, uint64_t total)
+{
+	if (*(uint64_t *)later != id_of(&w, id_of(&w, OBJECT_ROOT, "z"), "0"))
+		env_mem_fail_at(w.env, 1, ENV_MEM_FAIL_POWER);
+	return swap_once_begun(NULL, done, total);
+}
+
+static void a_crash_does_not_hide_what_was_left_out(void **state)
+{
+	struct snapshot_record snapshot;
+	uint64_t dir, later;
+
+	(void)state;
+	(void)build_evenly();
+	dir = make_dir(&w, OBJECT_ROOT, "z");
+	for (uint32_t n = 0; n < NAMES; n++)
+		make_file(&w, dir, number(n), "text");
+	OK(snapshot_create(w.store, 0, nm("root"), SNAPSHOT_MANUAL, true, &snapshot));
+	for (uint32_t d = 0; d < 100; d++)
+		overwrite_unseen(file_in(number(d)));
+	set(dir, (struct vfs_setattr){.set = VFS_SET_MODE, .mode = 0700});
+	later = id_of(&w, dir, "0");
+	assert_int_not_equal(vfs_restore(w.fs, snapshot.id, nm("/"),
+					 &(struct vs_progress){swap_and_cut, &later},
+					 &(struct restore_result){0}),
+			     VS_OK);
+	env_mem_power_off(w.env);
+	world_revive(&w, ENV_MEM_KEEP);
+	assert_int_equal(vfs_restore_sweep(w.fs, NULL), VS_ERR_BUSY);
+	assert_int_equal(vfs_restore_find_unfinished(w.fs, 0, NULL, 0), VS_ERR_NOENT);
+	assert_int_equal(file_in("99"), 0);
 	world_free(&w);
 }
 
@@ -557,6 +624,8 @@ int main(void)
 		cmocka_unit_test(another_directory_of_that_name_gets_all),
 		cmocka_unit_test(a_directory_is_not_opened_with_a_secret_in_it),
 		cmocka_unit_test(a_directory_that_moves_during_the_exchange_is_reported),
+		cmocka_unit_test(a_directory_that_is_closed_during_the_exchange_stays_closed),
+		cmocka_unit_test(a_crash_does_not_hide_what_was_left_out),
 		cmocka_unit_test(random_changes_are_undone),
 		cmocka_unit_test(a_crash_at_any_write_is_harmless),
 	};
