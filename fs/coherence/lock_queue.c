@@ -24,14 +24,22 @@ static struct lock_place *find_place(struct lock_table *t, const struct lock_pla
 static struct lock_place *add_place(struct fs *fs, const struct lock_place *place)
 {
 	struct lock_table *t = fs->coherence->locks;
-	struct lock_place *p = find_place(t, place);
+	const uint64_t now_ms = fs_now_ms(fs);
+	struct lock_place *p;
 
-	if (p || t->place_count == PLACES_MAX ||
-	    !array_reserve(t->places, t->place_cap, t->place_count + 1))
-		return p;
-	worker_wake(&fs->coherence->locks->sender);
-	t->places[t->place_count] = *place;
-	return &t->places[t->place_count++];
+	for (uint32_t n = t->place_count; n--;)
+		if (now_ms >= t->places[n].renewed_ms + 3 * RENEW_MS)
+			t->places[n] = t->places[--t->place_count];
+	p = find_place(t, place);
+	if (!p && t->place_count < PLACES_MAX &&
+	    array_reserve(t->places, t->place_cap, t->place_count + 1)) {
+		p = &t->places[t->place_count++];
+		*p = *place;
+		worker_wake(&t->sender);
+	}
+	if (p)
+		p->renewed_ms = now_ms;
+	return p;
 }
 
 /* One that has come back meanwhile stays. */

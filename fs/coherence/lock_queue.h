@@ -14,6 +14,7 @@
  *
  * Only the log grants a lock, so a place is a hint.  It can be lost with a mount, which nothing
  * reports.  A request that has had no turn for a second therefore looks, and renews its place.
+ * One that is not renewed expires.
  *
  *   u8 QUESTION_PLACES, u64 file, {u64 ticket, session, owner, start, end; u8 flock, write}
  *
@@ -27,6 +28,7 @@
 struct lock_place {
 	uint64_t id, ticket; /* no other place of want.session has that ticket */
 	struct object_lock want;
+	uint64_t renewed_ms;
 	uint64_t holder; /* the session in its way, while it is being sent on; or 0 */
 	enum { PLACE_RESTS, PLACE_DUE, PLACE_ARRIVED } state;
 };

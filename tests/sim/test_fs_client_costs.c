@@ -348,6 +348,36 @@ static void the_turn_passes_a_silent_mount(void **state)
 	}
 }
 
+static void the_places_of_ended_requests_expire(void **state)
+{
+	enum { HOLDER, GONE, NEXT, COUNT };
+	struct contender all[COUNT];
+	uint64_t before;
+	struct group g;
+
+	(void)state;
+	begin(&g);
+	attach(&g, all, COUNT);
+	await_lock(&all[HOLDER]);
+	for (uint32_t n = 0; n < 20; n++) {
+		struct lock_wait w;
+
+		lock_wait_begin(all[GONE].fs, &w, all[GONE].h->inode, &whole);
+		assert_false(lock_wait_has_turn(all[GONE].fs, &w));
+		pass_ms(50);
+		lock_wait_end(all[GONE].fs, &w);
+	}
+	replica_set_answer(all[GONE].fs->replica, NULL, NULL);
+	(void)make_dir(&g, A, "later");
+	start(&all[NEXT], 1);
+	pass_ms(4300);
+	before = requests_of(&all[HOLDER]);
+	unlock(&all[HOLDER]);
+	assert_int_equal(pthread_join(all[NEXT].thread, NULL), 0);
+	assert_in_range(requests_of(&all[HOLDER]) - before, 2, 10);
+	detach(&g, all, COUNT);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -357,6 +387,7 @@ int main(void)
 		cmocka_unit_test(idle_owners_give_up_their_files_together),
 		cmocka_unit_test(clients_take_turns_at_a_cost_that_does_not_grow),
 		cmocka_unit_test(the_turn_passes_a_silent_mount),
+		cmocka_unit_test(the_places_of_ended_requests_expire),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -31,6 +31,20 @@ assert min(turns) >= 20
 END
 done
 
+# Two programs that convert their shared flock both get their turn.
+timeout 60 python3 - "$T"/{a,b}/lock <<'END' || fail "conversions wait for each other"
+import fcntl, multiprocessing, sys
+context = multiprocessing.get_context("fork")
+both = context.Barrier(2)
+def convert(path):
+    with open(path) as f:
+        fcntl.flock(f, fcntl.LOCK_SH)
+        both.wait()
+        fcntl.flock(f, fcntl.LOCK_EX)
+with context.Pool(2) as pool:
+    pool.map(convert, sys.argv[1:], 1)
+END
+
 # status names the holder of a lock that is awaited.
 names_holder() # MOUNT TEXT
 {
