@@ -77,12 +77,15 @@ void lock_queue_note_change(struct fs *fs, uint64_t id)
 
 bool lock_queue_receive(struct fs *fs, struct bytes question)
 {
+	struct lock_table *t = fs->coherence->locks;
 	struct reader r = reader_of(question.p, question.len);
 	struct lock_place place = {.state = PLACE_ARRIVED}, *p = &place;
 
 	(void)reader_u8(&r);
 	place.id = reader_le64(&r);
-	mutex_lock(&fs->coherence->locks->mutex);
+	mutex_lock(&t->mutex);
+	if (t->heirs[place.id % HEIRS].id == place.id) /* the queue is back */
+		t->heirs[place.id % HEIRS].id = 0;
 	while (p && !r.bad && r.off < r.len) {
 		place.ticket = reader_le64(&r);
 		place.want.session = reader_le64(&r);
@@ -95,8 +98,8 @@ bool lock_queue_receive(struct fs *fs, struct bytes question)
 		if (!r.bad && (p = add_place(fs, &place)))
 			p->state = PLACE_ARRIVED;
 	}
-	worker_wake(&fs->coherence->locks->sender);
-	mutex_unlock(&fs->coherence->locks->mutex);
+	worker_wake(&t->sender);
+	mutex_unlock(&t->mutex);
 	return p && !r.bad;
 }
 

@@ -311,6 +311,7 @@ static void clients_take_turns_at_a_cost_that_does_not_grow(void **state)
 	few = requests_for_turns(all, 3);
 	many = requests_for_turns(all, CLIENTS);
 	detach(&g, all, CLIENTS);
+	assert_in_range(few, 2 * TURNS_IN_ALL, 8 * TURNS_IN_ALL);
 	assert_in_range(many, 2 * TURNS_IN_ALL, few + few / 4);
 }
 
@@ -364,17 +365,18 @@ static void the_places_of_ended_requests_expire(void **state)
 
 		lock_wait_begin(all[GONE].fs, &w, all[GONE].h->inode, &whole);
 		assert_false(lock_wait_has_turn(all[GONE].fs, &w));
-		pass_ms(50);
+		pass_ms(100);
 		lock_wait_end(all[GONE].fs, &w);
 	}
 	replica_set_answer(all[GONE].fs->replica, NULL, NULL);
 	(void)make_dir(&g, A, "later");
+	OK(vfs_fresh(all[NEXT].fs));
 	start(&all[NEXT], 1);
 	pass_ms(4300);
 	before = requests_of(&all[HOLDER]);
 	unlock(&all[HOLDER]);
 	assert_int_equal(pthread_join(all[NEXT].thread, NULL), 0);
-	assert_in_range(requests_of(&all[HOLDER]) - before, 2, 10);
+	assert_in_range(requests_of(&all[HOLDER]) - before, 2, 4);
 	detach(&g, all, COUNT);
 }
 
