@@ -28,7 +28,7 @@ FOLDERS='engine/base engine/crypt engine/log engine/tree engine/store
 	tests'
 # All that the file system may include from below.  These headers include only each other.
 FS_API='^(consensus/(replica/(replica|outcome)|wire/replica_mount)|engine/base/[a-z_]*|engine/tree/tree_limits|engine/store/(chunk_status|keyspace|txn|keys|versioning_record|volume_record)|'
-FS_API=$FS_API'engine/object/object(_absence|_acl|_api|_compact|_date|_delegation|_lifetime|_lock|_owner|_recover|_removed|_reserve|_session|_versions)?|engine/object/stored_digest|engine/snapshot/(snapshot_file|staging))[.]h$'
+FS_API=$FS_API'engine/object/object(_absence|_acl|_api|_compact|_date|_delegation|_lifetime|_lock|_owner|_recover|_removed|_reserve|_session|_versions)?|engine/object/stored_digest|engine/snapshot/(snapshot_file|staging(_delta)?))[.]h$'
 # All that the gateway may use of the file system and the tier: one header, and the functions that it declares.
 GATEWAY_HEADER=fs/api/files.h
 # A *_int.h header is private to its folder, except that the subfolders of the store and of the tier share those of their parent.
