@@ -96,7 +96,9 @@ bool group_end(struct call *u, uint32_t at, enum vs_err err)
 		    !o->op.known ? vs_err_name(err)
 		    : u->kc.hit  ? "(cached)"
 				 : "");
-	if (gm_only_reads(&o->op) && (!o->op.known || group_may_be_stale(u))) {
+	/* A rename that the kernel answers by itself has only read two names. */
+	if ((gm_only_reads(&o->op) || (o->op.kind == GM_RENAME && u->kc.hit)) &&
+	    (!o->op.known || group_may_be_stale(u))) {
 		s->counts.excused += o->op.known;
 		o->op.kind = GM_KINDS;
 	}

@@ -496,7 +496,8 @@ enum vs_err km_remove(struct km_call *c, struct vfs_call *who, const struct km_r
 
 	rwlock_wrlock(&k->names);
 	k->is_removing = true;
-	if (r->looks_up && finds_same_inode(c, r)) {
+	c->hit = r->looks_up && finds_same_inode(c, r);
+	if (c->hit) {
 		err = VS_OK;
 	} else if (enter_daemon(k)) {
 		cache_begin_change(k->fs, r->dir, 0, caller_of(c));
