@@ -87,7 +87,8 @@ bool deadlock_check(struct fs *fs, struct lock_wait *w)
 	mutex_unlock(&t->mutex);
 	if (!q.kind && now_ms >= w->probed_ms + DEADLOCK_PROBE_MS) {
 		w->probed_ms = now_ms;
-		q = (struct question){QUESTION_PROBE, .probe = {fs->session, owner}};
+		q = (struct question){QUESTION_PROBE, .probe = {.origin_session = fs->session,
+								.origin_owner = owner}};
 	}
 	return w->holds_range &&
 	       ((q.kind && visit(fs, &w->place, q)) || closes_local_cycle(fs, &w->place));
