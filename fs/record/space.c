@@ -87,7 +87,7 @@ static bool is_short(const struct left *left, uint64_t len)
  */
 bool space_evicts(struct fs *fs, uint64_t len)
 {
-	struct left left;
+	struct left left = {0};
 
 	return fs->config.recovered_s && !replica_has_tier(fs->replica) &&
 	       !replica_majority_space(fs->replica, &left.space) && left.space.avail_bytes &&
