@@ -146,10 +146,14 @@ static void pass_on(struct fs *fs, const struct lock_place *v, uint32_t count)
 {
 	struct lock_table *t = fs->coherence->locks;
 	struct lock_heir *heir = &t->heirs[v->id % HEIRS];
-	const uint64_t ahead = heir->id == v->id ? heir->session : 0;
-	const uint64_t to = v->holder ? v->holder : ahead ? ahead : v->want.session;
-	const uint32_t sent = to == fs->session ? 0 : send_places(fs, to, v, count);
+	uint64_t ahead, to;
+	uint32_t sent;
 
+	mutex_lock(&t->mutex);
+	ahead = heir->id == v->id ? heir->session : 0;
+	mutex_unlock(&t->mutex);
+	to = v->holder ? v->holder : ahead ? ahead : v->want.session;
+	sent = to == fs->session ? 0 : send_places(fs, to, v, count);
 	mutex_lock(&t->mutex);
 	if (ahead)
 		heir->id = 0;
