@@ -327,10 +327,8 @@ static void *wait_for_signal(void *arg)
 	if (!atomic_load(&p->ending)) {
 		logfile(LOG_ID_STOPPING, "%s: committing and unmounting", strsignal(sig));
 		supervised_end();
-		if (p->mount) {
+		if (p->mount)
 			mount_stop(p->mount);
-			held_lock_kill_users(p->fs, mount_minor(p->mount), log_killed);
-		}
 	}
 	return NULL;
 }
@@ -475,6 +473,7 @@ enum daemon_exit process_serve(struct process *p)
 	}
 	supervised_stand_down();
 	err = mount_run(p->mount);
+	held_lock_kill_users(p->fs, mount_minor(p->mount), log_killed);
 	if (err) {
 		logfile(LOG_ID_STOP_FAILED, "%s: %s", p->place.path, vs_err_text(err));
 		background_failed(vs_err_text(err));

@@ -70,5 +70,12 @@ done
 ! vs_gone $bystander || fail "a program without a lock was killed"
 client_holds m1 client.data old
 flock -n "$T/m1/client.lock" true || fail "the lock outlives its mount"
+if [ "$(id -u)" = 0 ]; then
+	client_start forced 1
+	hold "$T/forced" forced
+	! umount -f "$T/forced" 2>/dev/null || fail "a busy mount was unmounted"
+	was_killed forced "$(cat "$T/forced.pid")"
+	client_holds m1 forced.data old
+fi
 vs_mount
 [ "$(cat "$MNT/single.data")" = old ] || fail "a half-written file was committed"
