@@ -135,7 +135,7 @@ static bool is_owner(const struct object_lock *a, const struct object_lock *b)
 	return a->session == b->session && a->owner == b->owner && class_of(a) == class_of(b);
 }
 
-static bool overlaps(const struct object_lock *l, const struct object_lock *want)
+bool object_lock_overlaps(const struct object_lock *l, const struct object_lock *want)
 {
 	return class_of(l) == class_of(want) && !is_owner(l, want) && (l->write || want->write) &&
 	       l->start <= want->end && want->start <= l->end;
@@ -210,7 +210,7 @@ static const struct object_lock *rival(const struct locks *all, const struct obj
 	for (uint32_t i = 0; i < all->held.count; i++) {
 		const struct object_lock *l = &all->held.v[i];
 
-		if (overlaps(l, want))
+		if (object_lock_overlaps(l, want))
 			return l;
 		if (object_lock_is_mapping(l) && l->session != want->session &&
 		    class_of(want) == CLASS_FCNTL)
@@ -399,7 +399,8 @@ static enum vs_err VS_MUST_USE admit(const struct locks *all, const struct objec
 /* Whether dormant lock l would keep want from being granted, if it were held. */
 static bool would_exclude(const struct object_lock *l, const struct object_lock *want)
 {
-	return overlaps(l, want) || (object_lock_is_mapping(l) && class_of(want) == CLASS_FCNTL);
+	return object_lock_overlaps(l, want) ||
+	       (object_lock_is_mapping(l) && class_of(want) == CLASS_FCNTL);
 }
 
 /* Mark some of the dormant locks in want's way, one for each session.  False: none is left. */

@@ -66,6 +66,8 @@ static inline bool object_lock_is_mapping(const struct object_lock *l)
 	return l->usage && l->owner == USAGE_MAP;
 }
 
+/* Whether l is another owner's lock of the same class, and excludes want. */
+bool object_lock_overlaps(const struct object_lock *l, const struct object_lock *want);
 /*
  * VS_ERR_BUSY: another owner has *there, which excludes want.  A read lock tells SQLite that it may
  * share the holder's mapping, so it is reported as a write lock if want's session cannot map.

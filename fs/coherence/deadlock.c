@@ -3,36 +3,69 @@
 #include "fs/coherence/lock_int.h"
 
 #define CYCLE_MAX 10u /* owners in a deadlock that is detected, as in Linux */
+#define RIVALS_MAX 64u
 
-/* The fcntl request of that owner with a ticket below that one, or NULL.  It needs the mutex. */
-static struct lock_wait *find_wait(struct lock_table *t, uint64_t owner, uint64_t below)
+static bool is_of(const struct lock_wait *w, uint64_t owner)
 {
-	struct lock_wait *w = LIST_FIRST(&t->waits);
-
-	while (w &&
-	       (w->place.want.flock || w->place.want.owner != owner || w->place.ticket >= below))
-		w = LIST_NEXT(w, link);
-	return w;
+	return !w->place.want.flock && w->place.want.owner == owner;
 }
 
+/* It waits for no answer, so a signal cannot hide such a cycle. */
 static bool closes_local_cycle(struct fs *fs, const struct lock_place *last)
 {
 	struct lock_table *t = fs->coherence->locks;
-	const struct lock_wait *next = NULL;
+	const struct lock_wait *w = NULL;
 	struct lock_place p = *last;
 	struct object_lock there;
 
-	for (uint32_t n = 0; n < CYCLE_MAX && (!n || next); n++) {
+	for (uint32_t n = 0; n < CYCLE_MAX && (!n || w); n++) {
 		if (lock_meets(fs, p.id, &p.want, &there) != LOCK_MEETS_PROGRAM ||
 		    there.session != fs->session)
 			return false;
 		if (there.owner == last->want.owner)
 			return true;
 		mutex_lock(&t->mutex);
-		if ((next = find_wait(t, there.owner, last->ticket)))
-			p = next->place;
+		w = LIST_FIRST(&t->waits);
+		while (w && (!is_of(w, there.owner) || w->place.ticket >= last->ticket))
+			w = LIST_NEXT(w, link);
+		if (w)
+			p = w->place;
 		mutex_unlock(&t->mutex);
 	}
+	return false;
+}
+
+/* Mounts of feature level 5 order the requests of different mounts only by session. */
+static bool is_after_origin(struct fs *fs, const struct lock_wait *w, const struct question *q)
+{
+	const bool has_order =
+		replica_feature_level(fs->replica) >= LOCK_PLACES_LEVEL && w->place.ticket != q->id;
+
+	return has_order || fs->session == q->probe.origin_session
+		       ? w->place.ticket > q->id
+		       : fs->session > q->probe.origin_session;
+}
+
+/* The owners in the way of a request: all at a probe's origin; else one, if possible the origin. */
+struct rivals {
+	const struct object_lock *want;
+	const struct lock_probe *probe;
+	uint32_t count, most;
+	struct object_lock v[RIVALS_MAX];
+};
+
+static bool add_rival(void *arg, const struct object_lock *l)
+{
+	struct rivals *r = arg;
+	const struct object_lock *last = r->count ? &r->v[r->count - 1] : NULL;
+
+	if (!object_lock_overlaps(l, r->want) || l->pid == LOCK_CACHE_PID)
+		return false;
+	if (l->session == r->probe->origin_session && l->owner == r->probe->origin_owner)
+		r->v[r->count ? 0 : r->count++] = *l;
+	else if (r->count < r->most &&
+		 (!last || last->session != l->session || last->owner != l->owner))
+		r->v[r->count++] = *l;
 	return false;
 }
 
@@ -41,27 +74,29 @@ static bool visit(struct fs *fs, const struct lock_place *at, struct question q)
 {
 	struct lock_probe *p = &q.probe;
 	const uint64_t step[] = {p->lap, fs->session, at->ticket};
-	struct object_lock there;
+	struct rivals r = {&at->want, p, .most = 1};
 
-	if (p->hops++ > 2 * CYCLE_MAX || fs->session > p->origin_session ||
-	    (fs->session == p->origin_session && at->want.owner > p->origin_owner))
+	if (p->hops++ > 2 * CYCLE_MAX)
 		return false;
 	p->lap = checksum_xxh3(step, sizeof step) | 1;
-	if (fs->session == p->origin_session && at->want.owner == p->origin_owner) {
+	if (fs->session == p->origin_session && at->ticket == q.id) {
 		if (p->lap == p->last_lap)
 			return true;
 		p->last_lap = p->hops == 1 ? 0 : p->lap;
 		p->lap = 0;
+		r.most = RIVALS_MAX;
 	}
 	/* The lap that decides must not follow a lock that has been given up. */
-	if ((p->last_lap && replica_barrier(fs->replica)) ||
-	    lock_meets(fs, at->id, &at->want, &there) != LOCK_MEETS_PROGRAM)
+	if (p->last_lap && replica_barrier(fs->replica))
 		return false;
-	q.owner = there.owner;
-	if (there.session == fs->session)
-		deadlock_receive(fs, &q);
-	else
-		(void)question_ask(fs, there.session, &q, &(uint8_t){0});
+	(void)!object_lock_find(fs->keys, at->id, add_rival, &r, &(struct object_lock){0});
+	for (const struct object_lock *l = r.v; l < r.v + r.count; l++) {
+		q.owner = l->owner;
+		if (l->session == fs->session)
+			deadlock_receive(fs, &q);
+		else
+			(void)question_ask(fs, l->session, &q, &(uint8_t){0});
+	}
 	return false;
 }
 
@@ -78,31 +113,34 @@ bool deadlock_check(struct fs *fs, struct lock_wait *w)
 {
 	struct lock_table *t = fs->coherence->locks;
 	const uint64_t owner = w->place.want.owner, now_ms = fs_now_ms(fs);
-	struct question q;
+	struct question q = {QUESTION_PROBE, w->place.ticket, .probe = {fs->session, owner}};
+	bool has_probe;
 
 	mutex_lock(&t->mutex);
-	q = w->probe;
-	w->probe.kind = 0;
-	w->holds_range = holds_range(t, owner);
-	mutex_unlock(&t->mutex);
-	if (!q.kind && now_ms >= w->probed_ms + DEADLOCK_PROBE_MS) {
-		w->probed_ms = now_ms;
-		q = (struct question){QUESTION_PROBE, .probe = {.origin_session = fs->session,
-								.origin_owner = owner}};
+	if ((has_probe = w->probe_count)) {
+		q = w->probes[--w->probe_count];
+	} else if (now_ms >= w->probe_ms) {
+		w->probe_ms = now_ms + DEADLOCK_PROBE_MS;
+		has_probe = w->holds_range = holds_range(t, owner);
 	}
-	return w->holds_range &&
-	       ((q.kind && visit(fs, &w->place, q)) || closes_local_cycle(fs, &w->place));
+	w->is_woken |= w->probe_count || now_ms >= w->probe_ms;
+	mutex_unlock(&t->mutex);
+	return has_probe && (closes_local_cycle(fs, &w->place) || visit(fs, &w->place, q));
 }
 
-void deadlock_receive(struct fs *fs, const struct question *probe)
+void deadlock_receive(struct fs *fs, const struct question *q)
 {
 	struct lock_table *t = fs->coherence->locks;
-	struct lock_wait *w;
 
-	vs_assert(probe->kind == QUESTION_PROBE);
+	vs_assert(q->kind == QUESTION_PROBE);
 	mutex_lock(&t->mutex);
-	if ((w = find_wait(t, probe->owner, UINT64_MAX))) {
-		w->probe = *probe;
+	for (struct lock_wait *w = LIST_FIRST(&t->waits); w; w = LIST_NEXT(w, link)) {
+		if (!is_of(w, q->owner))
+			continue;
+		if (is_after_origin(fs, w, q))
+			w->probe_ms = 0;
+		else if (w->probe_count < LOCK_PROBES_MAX)
+			w->probes[w->probe_count++] = *q;
 		w->is_woken = true;
 		cond_signal(&w->woken);
 	}

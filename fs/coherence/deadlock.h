@@ -1,14 +1,13 @@
 /*
  * deadlock: finding a cycle of owners that wait for each other's fcntl locks.
  *
- * A cycle within one mount is refused to the request that closes it, as Linux does.  Waiting
- * requests are not replicated, so a cycle across mounts is found by a *probe* (edge chasing, after
- * Chandy, Misra and Haas).  It goes from a waiting request to the holder of the lock, on to the
- * request which that owner waits in, and so on.
+ * Waiting requests are not replicated, so a cycle is found by a *probe* (edge chasing, after
+ * Chandy, Misra and Haas).  It goes from a waiting request, whose ticket is its id, to the holders
+ * of the lock, on to the requests which those owners wait in, and so on.
  *
  * A probe takes time, so the owners that it meets need not have waited at once.  It therefore has
- * to meet the same requests in two laps.  It passes only owners that are lower than its origin, so
- * one request of a cycle is refused.  A lost probe costs a delay: the origin sends another.
+ * to meet the same requests in two laps.  A request that is later than the origin sends its own
+ * instead, so the latest of a cycle is refused, as in Linux.  A lost probe only costs a delay.
  *
  * Thread rule: as in lock_queue.h.
  */

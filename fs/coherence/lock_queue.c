@@ -4,7 +4,6 @@
 
 #include <stdlib.h>
 
-#define PLACES_LEVEL 6u
 #define PLACE_LEN 42u
 #define PLACES_MAX 4096u
 #define RENEW_MS 1000u
@@ -121,7 +120,7 @@ static uint32_t send_places(struct fs *fs, uint64_t to, const struct lock_place 
 		writer_u8(&w, v[n].want.flock);
 		writer_u8(&w, v[n].want.write);
 	}
-	if (replica_feature_level(fs->replica) < PLACES_LEVEL ||
+	if (replica_feature_level(fs->replica) < LOCK_PLACES_LEVEL ||
 	    replica_ask(fs->replica, to, bytes_of(b, w.len), 0, &is_taken) || !is_taken)
 		return 0;
 	return n < count ? n + send_places(fs, to, v + n, count - n) : n;
@@ -257,7 +256,6 @@ void lock_wait_begin(struct fs *fs, struct lock_wait *w, struct inode *i,
 	*w = (struct lock_wait){.inode = i,
 				.place = {.id = i->id, .want = *want, .state = PLACE_DUE},
 				.listed.id = i->id,
-				.probed_ms = fs_now_ms(fs),
 				.foreign_changes = i->foreign_changes};
 	w->place.want.session = fs->session;
 	cond_init(&w->woken);
@@ -299,7 +297,10 @@ bool lock_wait_has_turn(struct fs *fs, struct lock_wait *w)
 		revise(fs, w->place.id, &w->place);
 		w->due_ms = fs_now_ms(fs) + ASK_MAPPING_MS;
 	} else if (!w->has_tried && (has_tried || is_due || !w->due_ms)) {
-		(void)add_place(fs, &w->place);
+		struct lock_place place = w->place;
+
+		place.want.write |= w->lets_writers_pass;
+		(void)add_place(fs, &place);
 		if (has_tried)
 			revise(fs, w->place.id, NULL);
 		w->due_ms = fs_now_ms(fs) + RENEW_MS;

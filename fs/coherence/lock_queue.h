@@ -25,6 +25,9 @@
 
 #include "fs/coherence/lock.h"
 
+#define LOCK_PLACES_LEVEL 6u
+#define LOCK_PROBES_MAX 32u
+
 struct lock_place {
 	uint64_t id, ticket; /* no other place of want.session has that ticket */
 	struct object_lock want;
@@ -37,15 +40,17 @@ struct lock_wait {
 	LIST_ENTRY(lock_wait) link;
 	struct inode *inode;
 	struct lock_place place;
-	struct fs_wait listed; /* only for wait_list */
-	uint64_t due_ms;       /* of the next look; 0: it has had no place yet */
-	uint64_t probed_ms;
+	struct fs_wait listed;       /* only for wait_list */
+	uint64_t due_ms;             /* of the next look; 0: it has had no place yet */
 	bool has_tried, holds_range; /* the latter: its owner, so it can be in a deadlock */
+	bool lets_writers_pass;      /* it queues like one, until it looks */
 	uint32_t foreign_changes;    /* of the file, when it was last refreshed */
 	/* Under the table's mutex: */
 	struct cond woken;
 	bool is_woken, has_turn;
-	struct question probe; /* to pass on (deadlock.h); kind 0: none */
+	uint64_t probe_ms; /* when it sends its own (deadlock.h) */
+	uint32_t probe_count;
+	struct question probes[LOCK_PROBES_MAX]; /* to pass on */
 };
 
 /* Whether a request that may wait has to queue without trying first. */

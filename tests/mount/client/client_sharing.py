@@ -1403,6 +1403,60 @@ def a_deadlock_is_refused(a, b):
     assert lock_in_a_ring([a, b, a, b], is_closed=False) == [0] * 4
 
 
+def a_deadlock_is_refused_to_the_latest_request(a, b):
+    """The first reader that converts its lock must get it, although others come and try the same."""
+    def convert(path):
+        fd = os.open(path, os.O_RDWR)
+        fcntl.lockf(fd, fcntl.LOCK_SH)
+        has_read[0] = 1
+        try:
+            fcntl.lockf(fd, fcntl.LOCK_EX)
+        except OSError as error:
+            return error.errno
+        return 0
+
+    def read_until_told(path):
+        fcntl.lockf(os.open(path, os.O_RDWR), fcntl.LOCK_SH)
+        has_read[0] = 1
+        wait_until(lambda: is_told[0])
+
+    def start(function, path):
+        has_read[0] = 0
+        child = spawn(lambda: signal.alarm(120) or function(path))
+        wait_until(lambda: has_read[0])
+        return child
+
+    put(a, b"")
+    for here, there in (a, b), (b, a):
+        has_read, is_told = mmap.mmap(-1, 1), mmap.mmap(-1, 1)
+        readers = [start(read_until_told, path) for path in (here, there)]
+        first = start(convert, here)
+        time.sleep(SLOWNESS)  # nothing shows that its request has reached the daemon
+        assert [join(start(convert, path)) for path in (there, here, there)] == [errno.EDEADLK] * 3
+        is_told[0] = 1
+        assert [join(child) for child in readers + [first]] == [0] * 3
+
+
+def readers_that_convert_their_locks_all_finish(a, b):
+    def count(path):
+        signal.alarm(60 * SLOWNESS)
+        fd, left = os.open(path, os.O_RDWR), 20
+        while left:
+            fcntl.lockf(fd, fcntl.LOCK_SH)
+            seen = int(os.pread(fd, 9, 0))
+            try:
+                fcntl.lockf(fd, fcntl.LOCK_EX)
+                os.pwrite(fd, b"%9d" % (seen + 1), 0)
+                left -= 1
+            except OSError as error:
+                assert error.errno == errno.EDEADLK, error
+            fcntl.lockf(fd, fcntl.LOCK_UN)
+
+    put(a, b"%9d" % 0)
+    assert [join(child) for child in [spawn(count, path) for path in (a, b) * 4]] == [0] * 8
+    assert int(get(b)) == 160
+
+
 def mappings_share_their_pages_across_names(a, b):
     for change in os.rename, os.link:
         put(b, bytes(8192))
@@ -1687,6 +1741,7 @@ CASES = [globals()[name] for name in sys.argv[4:]] or [
     records_under_a_lock_all_stay, a_mapping_is_complete_after_munmap, writable_mappings_that_only_read_share_a_file,
     read_ahead_excludes_no_writer, read_ahead_does_not_inherit_a_mapping, a_mapping_that_has_given_way_can_store,
     read_ahead_fails_no_buffered_write, each_job_is_claimed_once, a_deadlock_is_refused,
+    a_deadlock_is_refused_to_the_latest_request, readers_that_convert_their_locks_all_finish,
     a_seek_finds_the_end_of_an_owner, a_seek_finds_the_end_of_a_shorter_version, an_earlier_size_cuts_no_store,
     a_fault_outlasts_a_truncation,
     a_removed_file_is_still_shared, an_idle_reader_does_not_hold_back_a_writer,
