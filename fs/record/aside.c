@@ -71,7 +71,7 @@ enum vs_err aside_drop_previous(struct fs *fs, uint64_t version)
 	update_begin(&u, fs, NULL, NULL);
 	do {
 		u.txn.use_reserve = true;
-		u.txn.lazy = fs->has_owners;
+		u.txn.lazy = fs->has_owners && fs->config.durability == FS_DURABILITY_FSYNC;
 		err = hold_find(fs, &k, KEY_RECOVERED, version);
 		txn_del(&u.txn, &k);
 		if (!err)

@@ -62,8 +62,8 @@ static uint32_t stored(enum key_kind kind)
 	return count;
 }
 
-/* One makes the mount the owner.  By default the close needs another. */
-static void an_overwrite_costs_two_entries_at_most(void **state)
+/* One makes the mount the owner.  By default the close and the release need one each. */
+static void an_overwrite_costs_three_entries_at_most(void **state)
 {
 	uint64_t first;
 
@@ -73,7 +73,7 @@ static void an_overwrite_costs_two_entries_at_most(void **state)
 	overwrite_all();
 	pass_ms(200);
 	assert_int_equal(stored(KEY_RECOVERED), 0);
-	assert_in_range(last_entry() - first, FILES, (queues_all ? 1 : 2) * FILES + FILES / 2);
+	assert_in_range(last_entry() - first, FILES, (queues_all ? 1 : 3) * FILES + FILES / 2);
 	assert_int_equal(letter_of(B, "f7", FILE_LEN), 'n');
 }
 
@@ -105,12 +105,25 @@ static void a_burst_keeps_the_previous_version_until_the_release(void **state)
 	assert_int_equal(stored(KEY_RECOVERED), 0);
 }
 
+/* P3: after a crash, a finished overwrite must not look interrupted. */
+static void the_end_of_a_previous_version_precedes_later_changes(void **state)
+{
+	(void)state;
+	make_files();
+	overwrite_all();
+	(void)make_dir(g, holder, "later");
+	OK(vfs_fresh(g->fs[g->other]));
+	assert_int_equal(stored(KEY_RECOVERED), 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		ON_ALL(an_overwrite_costs_two_entries_at_most),
+		ON_ALL(an_overwrite_costs_three_entries_at_most),
 		BOTH_WAYS(old_versions_are_deleted_together, CLIENT),
 		ON_ALL(a_burst_keeps_the_previous_version_until_the_release),
+		BOTH_WAYS(the_end_of_a_previous_version_precedes_later_changes, CLIENT),
+		BOTH_WAYS(the_end_of_a_previous_version_precedes_later_changes, MEMBER),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
