@@ -1,5 +1,6 @@
 #include "tools/control/restart_program.h"
 
+#include "engine/base/clock.h"
 #include "engine/base/thread.h"
 #include "tools/common/mountinfo.h"
 #include "tools/common/version.h"
@@ -23,15 +24,26 @@
 #define OWN_PROGRAM "/proc/self/exe"
 #define HEALTH_MS 2000 /* a status request waits for it */
 #define CHECK_MS 30000
+#define FAILURE_MS                                                                    \
+	10000u /* the program may only lack a library or a file, which can come later \
+		*/
 #define OUTPUT_MAX 8192u
 #define PREFIX "veristore: "
 #define UNUSABLE "the program file is missing, incomplete or not executable"
 
 static char started_as[MOUNTINFO_PATH_MAX], started_in[MOUNTINFO_PATH_MAX];
 
+/* What health has found by running a program other than the running one. */
+struct trial {
+	struct stat file;
+	uint64_t ended_ms;
+	enum vs_err err;
+	char why[CONFIG_WHY_MAX];
+};
+
 static bool is_same_file(const struct stat *a, const struct stat *b)
 {
-	return a->st_dev == b->st_dev && a->st_ino == b->st_ino &&
+	return a->st_dev == b->st_dev && a->st_ino == b->st_ino && a->st_size == b->st_size &&
 	       a->st_ctim.tv_sec == b->st_ctim.tv_sec && a->st_ctim.tv_nsec == b->st_ctim.tv_nsec;
 }
 
@@ -175,7 +187,7 @@ static enum vs_err try_program(const struct config *c, const char *mountpoint, c
 enum vs_err restart_check_program(const struct config *c, const char *mountpoint, char *why)
 {
 	static struct mutex mutex = {PTHREAD_MUTEX_INITIALIZER};
-	static struct stat passed GUARDED_BY(mutex);
+	static struct trial last GUARDED_BY(mutex);
 	const char *path = installed_path();
 	struct stat installed, own;
 	enum vs_err err;
@@ -188,9 +200,14 @@ enum vs_err restart_check_program(const struct config *c, const char *mountpoint
 	if (stat(OWN_PROGRAM, &own) || is_same_file(&installed, &own) || !is_elf(path))
 		return VS_OK;
 	mutex_lock(&mutex);
-	err = is_same_file(&installed, &passed) ? VS_OK : try_program(c, mountpoint, why);
-	if (!err)
-		passed = installed;
+	if (!is_same_file(&installed, &last.file) || last.err == VS_ERR_IO_OPEN ||
+	    (last.err && clock_mono_ms() - last.ended_ms >= FAILURE_MS)) {
+		last.file = installed;
+		last.err = try_program(c, mountpoint, last.why);
+		last.ended_ms = clock_mono_ms();
+	}
+	err = last.err;
+	memcpy(why, last.why, sizeof last.why);
 	mutex_unlock(&mutex);
 	return err == VS_ERR_CONFIG ? err : VS_OK; /* a shortage says nothing about the program */
 }

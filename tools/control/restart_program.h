@@ -12,6 +12,7 @@
 void restart_note_program(void);
 /*
  * A newly installed file has to pass --version and its own --check, each for up to two seconds.
+ * A success stands until the file changes, and a failure for up to ten seconds.
  * VS_ERR_CONFIG: why (CONFIG_WHY_MAX bytes) has the obstacle.
  */
 enum vs_err VS_MUST_USE restart_check_program(const struct config *c, const char *mountpoint,
