@@ -169,6 +169,8 @@ enum vs_err probe_realpath(const char *path, uint32_t ms, char *out)
 	enum vs_err err;
 
 	vs_assert(path && out);
+	if (ms == PROBE_DIRECTLY)
+		return realpath(path, out) ? VS_OK : err_of(errno);
 	err = ask(ask_realpath, path, ms, &a);
 	if (!err)
 		memcpy(out, a.path, sizeof a.path);

@@ -16,6 +16,7 @@
 #include <stdint.h>
 
 #define PROBE_PATH_MAX 4096u /* bytes with the NUL */
+#define PROBE_DIRECTLY UINT32_MAX
 
 /*
  * Whether path answers a stat that the kernel cannot answer by itself.  VS_OK and *is_dir,
@@ -24,7 +25,10 @@
  */
 enum vs_err VS_MUST_USE probe_stat(const char *path, uint32_t ms, int *is_dir);
 
-/* realpath(path) to out (PROBE_PATH_MAX bytes).  The same errors. */
+/*
+ * realpath(path) to out (PROBE_PATH_MAX bytes).  The same errors.  With PROBE_DIRECTLY, the calling
+ * thread asks and waits without a limit, so its process may have others.
+ */
 enum vs_err VS_MUST_USE probe_realpath(const char *path, uint32_t ms, char *out);
 
 #endif

@@ -7,6 +7,7 @@
 #include "engine/tier/tier_keys.h"
 #include "tools/common/key_file.h"
 #include "tools/common/mountinfo.h"
+#include "tools/common/probe.h"
 #include "tools/config/config_identity.h"
 #include "tools/control/restart_program.h"
 #include "tools/control/restart_store.h"
@@ -23,7 +24,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 #define LASTING_STEPS 5u   /* a shorter failure of the bucket is not worth telling the others */
@@ -131,36 +131,18 @@ static const char *explain(struct dial_outcome outcome, char text[RESTART_TEXT_M
 /* What a new mount needs, but a new worker of this one does not. */
 static const char *check_new_mount(const struct admin_commands *c, char text[RESTART_TEXT_MAX])
 {
-	if (*c->given->mountpoint && is_no_directory(c->given->mountpoint))
+	struct given_paths paths = *c->given;
+
+	if (*paths.mountpoint && is_no_directory(paths.mountpoint))
 		return "the mount point's path is gone: a directory or link in it was changed";
-	if (*c->given->mountpoint && start_check_fuse(c->config, text))
-		return text;
-	if (*c->given->log_file &&
-	    start_check_log_file(c->config, c->given->log_file, c->data_dir, text))
+	snprintf(paths.mountpoint, sizeof paths.mountpoint, "%s", c->mountpoint);
+	if (start_check_paths(c->config, &paths, PROBE_DIRECTLY, text))
 		return text;
 	if (c->has_lost_address)
 		return "the address of http= or s3= is not one of this machine";
 	if (c->client && client_watch_has_moved(c->watch))
 		return "the mounted directory no longer has the path that this client mounts";
 	return c->client ? explain(restart_check_seeds(c), text) : NULL;
-}
-
-/* A new worker ignores the options of a former tier, but a new mount does not. */
-static const char *check_former_tier(const struct admin_commands *c, const struct tier_state *tier)
-{
-	const struct config *given = c->config;
-
-	if (tier->mode == TIER_NONE && *given->tier_key && !*given->tier.url &&
-	    !given->cluster.node)
-		return "the tier is gone, so the next start must omit tier-key=";
-	if (tier->mode != TIER_ACTIVE && c->uploads.refuses_start)
-		return "the detached tier's bucket refuses access, so the next start must omit the "
-		       "tier options";
-	/* Another member may have attached a new one since. */
-	if (tier->mode != TIER_NONE && *given->tier.url &&
-	    strcmp(given->tier.url, tier->address.url) != 0)
-		return "tier= names another bucket than the one that the store uses";
-	return NULL;
 }
 
 const char *restart_obstacle(const struct admin_commands *c, const struct tier_state *tier,
@@ -176,8 +158,11 @@ const char *restart_obstacle(const struct admin_commands *c, const struct tier_s
 	if (!obstacle && c->config->cluster.node &&
 	    start_check_any_key_file(c->config, restart_is_on_member, c->data_dir))
 		obstacle = "a key that it needs is on the mount of another member";
-	if (!obstacle && tier)
-		obstacle = check_former_tier(c, tier);
+	if (!obstacle && tier && tier->mode != TIER_ACTIVE && c->uploads.refuses_start)
+		obstacle = "the detached tier's bucket refuses access, so the next start must omit "
+			   "the tier options";
+	if (!obstacle && tier && start_check_tier_options(c->config, tier, text))
+		obstacle = text;
 	if (!obstacle && supervised_program_has_failed())
 		obstacle = "the installed program has failed to take over this mount; see the log, "
 			   "then run restart again";
@@ -186,18 +171,6 @@ const char *restart_obstacle(const struct admin_commands *c, const struct tier_s
 	if (!obstacle)
 		obstacle = explain(dial_failure_get(&c->worker_dials), text);
 	return obstacle ? obstacle : check_new_mount(c, text);
-}
-
-static bool endpoint_needs_certificate(const struct config_s3 *s3)
-{
-	const int64_t now = time(NULL);
-	struct tls_server_status s;
-
-	if (!*s3->address || !*s3->cert)
-		return false;
-	s = handshake_status(s3->cert, s3->key);
-	return s.problem || s.valid_from > now ||
-	       (s.expires_at && s.expires_at - now <= TLS_EXPIRY_WARNING_S);
 }
 
 static bool has_revoked_key(const struct admin_commands *c)
@@ -344,7 +317,9 @@ bool restart_loses_vote(const struct admin_commands *c)
 
 static bool has_setup_problem(const struct admin_commands *c)
 {
-	return endpoint_needs_certificate(&c->config->s3) ||
+	char why[CONFIG_WHY_MAX];
+
+	return start_check_endpoint(&c->config->s3, TLS_EXPIRY_WARNING_S, why) ||
 	       handshake_misses_domain(c->config->s3.cert, c->config->s3.domain) ||
 	       c->had_obstacle || restart_missing_service(c) || restart_changes_key(c) ||
 	       restart_loses_vote(c) || c->uploads.problem || c->uploads.expires ||

@@ -2,7 +2,9 @@
 
 #include "tools/common/key_file.h"
 #include "tools/common/mountinfo.h"
+#include "tools/common/probe.h"
 #include "tools/s3/client/s3.h"
+#include "tools/s3/wire/handshake.h"
 
 #include <errno.h>
 #include <fnmatch.h>
@@ -12,6 +14,7 @@
 #include <string.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 /* --- the mount --- */
@@ -32,7 +35,7 @@ static bool lacks_user_allow_other(void)
 	return !found;
 }
 
-enum vs_err start_check_fuse(const struct config *c, char *why)
+static enum vs_err check_fuse(const struct config *c, char *why)
 {
 	if (access("/dev/fuse", R_OK | W_OK))
 		return config_error(
@@ -95,8 +98,8 @@ static bool is_same_file(const struct stat *a, const char *path)
 	return !stat(path, &b) && a->st_dev == b.st_dev && a->st_ino == b.st_ino;
 }
 
-enum vs_err start_check_log_file(const struct config *config, const char *path,
-				 const char *data_dir, char *why)
+static enum vs_err check_log_file(const struct config *config, const char *path,
+				  const char *data_dir, char *why)
 {
 	const struct config_cluster *c = &config->cluster;
 	char copy[CONFIG_PATH_MAX];
@@ -118,6 +121,94 @@ enum vs_err start_check_log_file(const struct config *config, const char *path,
 	return VS_OK;
 }
 
+/* --- paths --- */
+
+/* Make path the real one of something that may not exist yet, in a directory that does. */
+static enum vs_err resolve(char path[CONFIG_PATH_MAX], uint32_t ms)
+{
+	char absolute[CONFIG_PATH_MAX], real[CONFIG_PATH_MAX], *slash;
+	enum vs_err err = mountinfo_absolute(path, absolute);
+
+	if (!err)
+		err = probe_realpath(path, ms, real);
+	if (!err)
+		memcpy(path, real, strlen(real) + 1);
+	if (err != VS_ERR_NOENT)
+		return err;
+	slash = strrchr(absolute, '/');
+	if (!slash || !slash[1])
+		return VS_ERR_NOENT;
+	*slash = 0;
+	err = probe_realpath(slash == absolute ? "/" : absolute, ms, real);
+	if (!err && (size_t)snprintf(path, CONFIG_PATH_MAX, "%s/%s", real[1] ? real : "",
+				     slash + 1) >= CONFIG_PATH_MAX)
+		err = VS_ERR_NAMETOOLONG;
+	return err;
+}
+
+/* The daemon would keep its own mount busy, and wait for itself. */
+static enum vs_err resolve_outside(const char *what, char path[CONFIG_PATH_MAX],
+				   const char *mountpoint, uint32_t ms, char *why)
+{
+	const enum vs_err err = resolve(path, ms);
+
+	if (err)
+		return config_error(why, "%s %.256s: %s", what, path, vs_err_text(err));
+	if (*mountpoint && mountinfo_below(path, mountpoint))
+		return config_error(why, "%s %.192s is inside the mount point %.192s", what, path,
+				    mountpoint);
+	return VS_OK;
+}
+
+static enum vs_err check_data_dir(struct given_paths *p, uint32_t ms, char *why)
+{
+	const enum vs_err err =
+		resolve_outside("data directory", p->data_dir, p->mountpoint, ms, why);
+
+	if (!strcmp(p->data_dir, p->mountpoint))
+		return config_error(why, "%.256s is both DATA_DIR and MOUNTPOINT", p->mountpoint);
+	if (!err && *p->mountpoint && mountinfo_below(p->mountpoint, p->data_dir))
+		return config_error(why, "mount point %.192s is inside the data directory %.192s",
+				    p->mountpoint, p->data_dir);
+	return err;
+}
+
+enum vs_err start_check_paths(const struct config *c, struct given_paths *p, uint32_t ms, char *why)
+{
+	char access_log[CONFIG_PATH_MAX];
+	enum vs_err err = c->client.seed_count ? VS_OK : check_data_dir(p, ms, why);
+
+	snprintf(access_log, sizeof access_log, "%s", c->s3.access_log);
+	if (!err && *access_log)
+		err = resolve_outside("option s3-access-log=:", access_log, p->mountpoint, ms, why);
+	if (!err && *p->log_file)
+		err = resolve_outside("log file", p->log_file, p->mountpoint, ms, why);
+	if (!err && *p->log_file)
+		err = check_log_file(c, p->log_file, p->data_dir, why);
+	return err || c->no_mount ? err : check_fuse(c, why);
+}
+
+/* --- the tier --- */
+
+enum vs_err start_check_tier_options(const struct config *c, const struct tier_state *tier,
+				     char *why)
+{
+	if (tier->mode == TIER_NONE && *c->tier_key && !*c->tier.url && !c->cluster.node)
+		return config_error(why, "a store without a tier must omit tier-key=, which needs "
+					 "tier=: it encrypts the bucket, not the data directory");
+	if (tier->mode == TIER_NONE || !*c->tier.url || !strcmp(tier->address.url, c->tier.url))
+		return VS_OK;
+	if (tier->mode == TIER_DETACHED)
+		return config_error(why, "tier= names another bucket, which can be attached "
+					 "once " START_CHECK_RELEASE);
+	return config_error(
+		why,
+		"tier= names another bucket, but this store uses tier=%.200s; to change "
+		"that, run 'veristore-admin tier detach' and wait until 'tier status' "
+		"shows no tier",
+		tier->address.url);
+}
+
 /* --- keys --- */
 
 enum vs_err start_check_certificates(const struct config_cluster *c, struct tls_status *out,
@@ -128,8 +219,24 @@ enum vs_err start_check_certificates(const struct config_cluster *c, struct tls_
 
 	if (tls_new(c->cert, c->key, c->ca, &tls, reason))
 		return config_error(why, "%s", reason);
-	tls_status(tls, out);
+	if (out)
+		tls_status(tls, out);
 	tls_free(tls);
+	return VS_OK;
+}
+
+enum vs_err start_check_endpoint(const struct config_s3 *c, int64_t margin_s, char *why)
+{
+	const int64_t now_s = time(NULL);
+	struct tls_server_status s;
+
+	if (!*c->address || !*c->cert)
+		return VS_OK;
+	s = handshake_status(c->cert, c->key);
+	if (s.problem)
+		return config_error(why, "the S3 endpoint's TLS files are unusable: %s", s.problem);
+	if (s.valid_from > now_s || (s.expires_at && s.expires_at <= now_s + margin_s))
+		return config_error(why, "the S3 endpoint's certificate is not valid today");
 	return VS_OK;
 }
 

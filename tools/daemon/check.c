@@ -3,7 +3,6 @@
 #include "tools/control/start_check.h"
 #include "tools/control/wire/admin_io.h"
 #include "tools/daemon/preflight.h"
-#include "tools/s3/wire/handshake.h"
 
 #include <time.h>
 #include <unistd.h>
@@ -23,27 +22,12 @@ static enum vs_err check_certificates(const struct config_cluster *c, char *why)
 					    : VS_OK;
 }
 
-static enum vs_err check_endpoint(const struct config_s3 *c, char *why)
-{
-	const int64_t now_s = time(NULL);
-	struct tls_server_status s;
-
-	if (!*c->address || !*c->cert)
-		return VS_OK;
-	s = handshake_status(c->cert, c->key);
-	if (s.problem)
-		return config_error(why, "the S3 endpoint's TLS files are unusable: %s", s.problem);
-	if (s.valid_from > now_s || (s.expires_at && s.expires_at <= now_s))
-		return config_error(why, "the S3 endpoint's certificate is not valid today");
-	return VS_OK;
-}
-
 /* What every worker loads. */
 static enum vs_err check_keys(const struct config *c, const char *mountpoint, char *why)
 {
 	if (start_check_keys_outside(c, mountpoint, why) || check_certificates(&c->cluster, why))
 		return VS_ERR_CONFIG;
-	return check_endpoint(&c->s3, why);
+	return start_check_endpoint(&c->s3, 0, why);
 }
 
 static bool is_running(const struct mountpoint *place)

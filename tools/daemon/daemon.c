@@ -17,6 +17,7 @@
 #include "tools/control/restart_store.h"
 #include "tools/control/serve_activity.h"
 #include "tools/control/serve_history.h"
+#include "tools/control/start_check.h"
 #include "tools/control/wire/admin_io.h"
 #include "tools/daemon/admin_door.h"
 #include "tools/daemon/background.h"
@@ -25,7 +26,6 @@
 #include "tools/daemon/early_admin.h"
 #include "tools/daemon/endpoint.h"
 #include "tools/daemon/http.h"
-#include "tools/daemon/preflight.h"
 #include "tools/daemon/shortage.h"
 #include "tools/daemon/shutdown.h"
 #include "tools/daemon/tiering.h"
@@ -613,7 +613,7 @@ static void await_keys(struct daemon *d)
 
 	while ((!load_tier_keys(d, why) && !tiering_is_detached(d->store)) ||
 	       (d->keys && tiering_check_keys(c, d->keys, d->store, why)) ||
-	       (*c->cluster.cert && preflight_check_certificates(&c->cluster, why))) {
+	       (*c->cluster.cert && start_check_certificates(&c->cluster, NULL, why))) {
 		early_admin_report_keys(why);
 		early_admin_start(d->data_dir);
 		process_pause_for_keys(why);

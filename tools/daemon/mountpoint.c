@@ -3,6 +3,7 @@
 #include "engine/base/assert.h"
 #include "tools/common/mountinfo.h"
 #include "tools/common/probe.h"
+#include "tools/control/start_check.h"
 #include "tools/control/wire/admin_io.h"
 #include "tools/daemon/preflight.h"
 
@@ -191,92 +192,19 @@ static enum vs_err free_point(const struct config *c, struct mountpoint *out, ch
 	return refuse_mounted(&m, why);
 }
 
-/* --- paths -------------------------------------------------------------------------- */
-
-/* The real path of something that may not exist yet, in a directory that does. */
-static enum vs_err real_of(const char *given, char *out)
+static enum vs_err find_paths(const struct config *c, struct mountpoint *m, char *why)
 {
-	char absolute[CONFIG_PATH_MAX], *slash;
-	enum vs_err err = mountinfo_absolute(given, absolute);
-	size_t n;
-
-	if (!err)
-		err = probe_realpath(given, ANSWER_MS, out);
-	if (err != VS_ERR_NOENT)
-		return err;
-	slash = strrchr(absolute, '/');
-	if (!slash || !slash[1])
-		return VS_ERR_NOENT;
-	*slash = 0;
-	err = probe_realpath(slash == absolute ? "/" : absolute, ANSWER_MS, out);
-	if (err)
-		return err;
-	n = strlen(out);
-	if (n == 1)
-		n = 0;
-	if (n + 1 + strlen(slash + 1) >= CONFIG_PATH_MAX)
-		return VS_ERR_NAMETOOLONG;
-	snprintf(out + n, CONFIG_PATH_MAX - n, "/%s", slash + 1);
-	return VS_OK;
-}
-
-static enum vs_err check_places(const struct mountpoint *m, char *why)
-{
-	if (!strcmp(m->source, m->path))
-		return refuse(why, VS_ERR_CONFIG, "%.256s is both DATA_DIR and MOUNTPOINT",
-			      m->path);
-	if (mountinfo_below(m->source, m->path))
-		return refuse(why, VS_ERR_CONFIG,
-			      "data directory %.192s is inside the mount point %.192s", m->source,
-			      m->path);
-	if (mountinfo_below(m->path, m->source))
-		return refuse(why, VS_ERR_CONFIG,
-			      "mount point %.192s is inside the data directory %.192s", m->path,
-			      m->source);
-	return VS_OK;
-}
-
-static enum vs_err find_source(const struct config *c, struct mountpoint *m, char *why)
-{
+	struct given_paths paths = {.log_file = ""};
 	enum vs_err err;
 
-	if (c->client.seed_count) {
-		memcpy(m->source, c->source, sizeof m->source);
-		return VS_OK;
-	}
-	err = real_of(c->source, m->source);
-	if (err)
-		return refuse(why, err, "data directory %.256s: %s", c->source, vs_err_text(err));
-	return c->no_mount ? VS_OK : check_places(m, why);
-}
-
-static enum vs_err find_log_file(const struct config *c, struct mountpoint *m, char *why)
-{
-	enum vs_err err = real_of(c->log_file, m->log_file);
-
-	if (err)
-		return refuse(why, err, "log file %.256s: %s", c->log_file, vs_err_text(err));
-	if (!c->no_mount && mountinfo_below(m->log_file, m->path))
-		return refuse(why, VS_ERR_CONFIG,
-			      "log file %.192s is inside the mount point %.192s", m->log_file,
-			      m->path);
-	return VS_OK;
-}
-
-/* The daemon would keep its own mount busy, and wait for itself. */
-static enum vs_err check_access_log(const struct config *c, const struct mountpoint *m, char *why)
-{
-	char path[CONFIG_PATH_MAX];
-	const enum vs_err err = real_of(c->s3.access_log, path);
-
-	if (err)
-		return refuse(why, err, "option s3-access-log=: %.256s: %s", c->s3.access_log,
-			      vs_err_text(err));
-	if (!c->no_mount && mountinfo_below(path, m->path))
-		return refuse(why, VS_ERR_CONFIG,
-			      "option s3-access-log=: %.192s is inside the mount point %.192s",
-			      path, m->path);
-	return VS_OK;
+	memcpy(paths.data_dir, c->source, sizeof paths.data_dir);
+	memcpy(paths.mountpoint, m->path, sizeof paths.mountpoint);
+	if (c->log == LOG_TARGET_FILE)
+		memcpy(paths.log_file, c->log_file, sizeof paths.log_file);
+	err = start_check_paths(c, &paths, ANSWER_MS, why);
+	memcpy(m->source, paths.data_dir, sizeof m->source);
+	memcpy(m->log_file, paths.log_file, sizeof m->log_file);
+	return err;
 }
 
 enum vs_err mountpoint_prepare(const struct config *c, struct mountpoint *out, char *why)
@@ -295,13 +223,9 @@ enum vs_err mountpoint_prepare(const struct config *c, struct mountpoint *out, c
 		if (err)
 			return err;
 	}
-	err = find_source(c, out, why);
+	err = find_paths(c, out, why);
 	if (!err && out->is_serving && strcmp(m.source, out->source) != 0)
 		err = refuse_mounted(&m, why);
-	if (!err && c->log == LOG_TARGET_FILE)
-		err = find_log_file(c, out, why);
-	if (!err && *c->s3.access_log)
-		err = check_access_log(c, out, why);
 	return err ? err : preflight_check(c, out, why);
 }
 

@@ -4,19 +4,11 @@
 #include "tools/control/start_check.h"
 #include "tools/daemon/endpoint.h"
 #include "tools/daemon/http.h"
-#include "tools/daemon/tiering.h"
 
 #include <errno.h>
 #include <limits.h>
 #include <string.h>
 #include <unistd.h>
-
-enum vs_err preflight_check_certificates(const struct config_cluster *c, char *why)
-{
-	struct tls_status unused;
-
-	return start_check_certificates(c, &unused, why);
-}
 
 static enum vs_err listen_for_peers(const struct config_cluster *c, int *fd, char *why)
 {
@@ -89,21 +81,20 @@ static enum vs_err require_store(const char *data_dir, char *why)
 
 enum vs_err preflight_check(const struct config *c, const struct mountpoint *place, char *why)
 {
-	enum vs_err err = c->no_mount ? VS_OK : start_check_fuse(c, why);
+	static const struct tier_state no_tier = {.mode = TIER_NONE};
+	enum vs_err err = VS_OK;
 
-	if (!err && !c->no_mount && !place->is_serving && geteuid() && access(place->path, W_OK))
+	if (!c->no_mount && !place->is_serving && geteuid() && access(place->path, W_OK))
 		err = config_error(why, "no write access to mount point %.256s", place->path);
-	if (!err && *place->log_file)
-		err = start_check_log_file(c, place->log_file, place->source, why);
 	/* A client creates nothing, so it can find the other mistakes as it starts. */
 	if (c->client.seed_count)
 		return err;
 	if (!err && !c->create)
 		err = require_store(place->source, why);
 	if (!err && *c->cluster.cert)
-		err = preflight_check_certificates(&c->cluster, why);
+		err = start_check_certificates(&c->cluster, NULL, why);
 	if (!err && !store_exists(place->source))
-		err = tiering_check_key_has_tier(c, why);
+		err = start_check_tier_options(c, &no_tier, why);
 	/* A store's previous daemon may hold the ports until it releases the store's lock. */
 	if (!err && !store_exists(place->source))
 		err = preflight_check_ports(c, why);

@@ -1,5 +1,5 @@
 /*
- * preflight: check what the options refer to (ports, certificates, the log file, FUSE)
+ * preflight: check what the options refer to (the store, ports, certificates)
  * before a store is created, so that a mistake leaves nothing behind.
  *
  * Thread rule: before there are threads.  May wait for DNS.
@@ -14,7 +14,5 @@ enum vs_err VS_MUST_USE preflight_check(const struct config *c, const struct mou
 					char *why);
 /* Only whether a member can listen on its addresses. */
 enum vs_err VS_MUST_USE preflight_check_ports(const struct config *c, char *why);
-/* Only whether the TLS files of a member can be loaded. */
-enum vs_err VS_MUST_USE preflight_check_certificates(const struct config_cluster *c, char *why);
 
 #endif

@@ -2,13 +2,11 @@
 
 #include "fs/fuse/mount.h"
 #include "tools/common/logfile.h"
+#include "tools/control/start_check.h"
 #include "tools/s3/client/s3.h"
 #include "tools/supervise/supervised.h"
 
 #define CHECK_MS 3000u
-#define RELEASE                                                                                   \
-	"the detached one is emptied; run 'veristore-admin tier drop-backups', wait until 'tier " \
-	"status' shows no tier, and start again"
 
 static void log_event(void *arg, enum tier_event kind, const char *text)
 {
@@ -70,14 +68,6 @@ bool tiering_is_detached(struct store *s)
 	       tier_is_detached(&st, supervised_memory()->tier_attachment);
 }
 
-enum vs_err tiering_check_key_has_tier(const struct config *c, char *why)
-{
-	if (*c->tier_key && !*c->tier.url && !c->cluster.node)
-		return config_error(why, "option tier-key= needs tier=: it encrypts the bucket, "
-					 "not the data directory");
-	return VS_OK;
-}
-
 enum vs_err tiering_check_keys(const struct config *c, const struct keyring *keys, struct store *s,
 			       char *why)
 {
@@ -87,8 +77,6 @@ enum vs_err tiering_check_keys(const struct config *c, const struct keyring *key
 	/* A read-only mount without a key gives access to what is local. */
 	if (tier_state_at_start(s, &st) || (c->read_only && !keys))
 		return VS_OK;
-	if (st.mode == TIER_NONE && !supervised_resumes() && tiering_check_key_has_tier(c, why))
-		return VS_ERR_CONFIG;
 	/* A member may not have learned yet that an older key is no longer used. */
 	if (c->cluster.node)
 		memset(st.key + 1, 0, sizeof st.key - sizeof *st.key);
@@ -113,20 +101,15 @@ bool tiering_check(const struct config *c, const struct keyring *keys, struct st
 		logfile(LOG_ID_TIER,
 			"%s in the AWS profile is not supported; only its keys are used", ignored);
 	/* A mount that is in use goes on: its tier may have changed, and a refusal is an outage. */
-	if (!*c->tier.url || supervised_resumes())
+	if (supervised_resumes())
 		return true;
-	if (tier_state_at_start(s, &st))
-		st.mode = TIER_NONE;
-	if (st.mode == TIER_DETACHED)
-		logfile(LOG_ID_TIER_FAILED, "no tier is attached until " RELEASE);
-	if (st.mode == TIER_DETACHED && strcmp(st.address.url, c->tier.url) != 0)
-		return !config_error(why, "another tier can be attached once " RELEASE);
-	if (st.mode != TIER_NONE && strcmp(st.address.url, c->tier.url) != 0)
-		return !config_error(why,
-				     "this store uses tier=%.200s; to change that, run "
-				     "'veristore-admin tier detach' and wait until 'tier status' "
-				     "shows no tier",
-				     st.address.url);
+	err = tier_state_at_start(s, &st);
+	if (!err && start_check_tier_options(c, &st, why))
+		return false;
+	if (!*c->tier.url)
+		return true;
+	if (!err && st.mode == TIER_DETACHED)
+		logfile(LOG_ID_TIER_FAILED, "no tier is attached until " START_CHECK_RELEASE);
 	tiering_config(c, keys, &config);
 	config.timeout_ms = CHECK_MS;
 	err = tier_check_bucket(s, &config, &stop, reason);

@@ -24,7 +24,5 @@ bool tiering_check(const struct config *c, const struct keyring *keys, struct st
 /* Only the keys.  VS_ERR_CONFIG. */
 enum vs_err VS_MUST_USE tiering_check_keys(const struct config *c, const struct keyring *keys,
 					   struct store *s, char *why);
-/* For a store without a tier.  VS_ERR_CONFIG: tier-key= would have no effect. */
-enum vs_err VS_MUST_USE tiering_check_key_has_tier(const struct config *c, char *why);
 
 #endif

@@ -12,16 +12,19 @@ reports() # REASON
 }
 
 vs_expect 0 '' veristore-admin cert --cluster "1@$(cl_addr 1)"
-mkdir host logs links
+mkdir host logs links requests
 mv node-1.key host/key
 ln -s ../node-1.crt links/cert
-vs_mount "supervise,segment=4M,log=$T/logs/file,s3=$CL_IP:9000,s3-tls-cert=links/cert,s3-tls-key=host/key"
+vs_mount "supervise,segment=4M,log=$T/logs/file,s3=$CL_IP:9000,s3-tls-cert=links/cert,s3-tls-key=host/key,s3-access-log=requests/file"
 
 mv logs/file logs/file.1
 vs_expect 0 healthy vs_admin health
 mv logs away
 reports 'log file'
 mv away logs
+mv requests away
+reports s3-access-log=
+mv away requests
 
 cp node-1.crt "$MNT"
 ln -sf "$MNT/node-1.crt" links/cert
