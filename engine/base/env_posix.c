@@ -1,6 +1,7 @@
 #include "engine/base/env_posix.h"
 
 #include "engine/base/assert.h"
+#include "engine/base/clock.h"
 #include "engine/base/descriptors.h"
 
 #include <dirent.h>
@@ -677,25 +678,16 @@ static enum vs_err posix_space(struct env *e, struct env_space *out)
 	return VS_OK;
 }
 
-static uint64_t clock_ns(clockid_t id)
-{
-	struct timespec t;
-
-	vs_assert(!clock_gettime(id, &t));
-	vs_assert(t.tv_sec >= 0);
-	return (uint64_t)t.tv_sec * 1000000000u + (uint64_t)t.tv_nsec;
-}
-
 static uint64_t posix_now_mono_ns(struct env *e)
 {
 	(void)e;
-	return clock_ns(CLOCK_BOOTTIME);
+	return clock_read_ns(CLOCK_BOOTTIME);
 }
 
 static uint64_t posix_now_real_ns(struct env *e)
 {
 	(void)e;
-	return clock_ns(CLOCK_REALTIME);
+	return clock_read_ns(CLOCK_REALTIME);
 }
 
 static void posix_random(struct env *e, void *buf, size_t len)

@@ -1,5 +1,6 @@
 #include "tools/csi/state.h"
 
+#include "engine/base/clock.h"
 #include "engine/volume/volume.h"
 #include "tools/csi/capability.h"
 #include "tools/csi/names.h"
@@ -10,7 +11,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 #define RECORD_MAX (NAMES_MAX + PATH_MAX + CAPABILITY_OPTIONS_MAX + 64)
@@ -106,11 +106,9 @@ static struct flock own_byte(const struct state *s, short type)
 
 enum grpc_code state_enter_mounter(struct state *s, char *why)
 {
-	struct timespec now;
 	struct flock lock;
 
-	clock_gettime(CLOCK_BOOTTIME, &now);
-	s->mounter = now.tv_sec * 1000000000 + now.tv_nsec;
+	s->mounter = (off_t)clock_read_ns(CLOCK_BOOTTIME);
 	lock = own_byte(s, F_WRLCK);
 	if (fcntl(s->mounters, F_OFD_SETLK, &lock))
 		return grpc_fail(why, GRPC_INTERNAL, "cannot lock the state directory: %m");
