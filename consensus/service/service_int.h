@@ -199,7 +199,7 @@ static inline enum vs_err connection_admit_chunk(const struct connection *c, str
 
 /* --- watch.c; all need the mutex --- */
 
-/* NULL: no memory.  Release it with free, once no connection is left. */
+/* NULL: no memory.  Release it with watch_table_free, once no connection is left. */
 struct watch_table *watch_table_new(void);
 void watch_table_free(struct watch_table *t);
 /* The first or next entry of any connection for the id. */
