@@ -1,5 +1,6 @@
 #include "consensus/client/key_cache.h"
 
+#include "engine/base/array.h"
 #include "engine/base/assert.h"
 #include "engine/store/txn_value.h"
 
@@ -109,14 +110,11 @@ static bool splice(struct key_cache *c, struct group *g, uint32_t at, uint32_t r
 
 	if (count > g->cap) {
 		const uint32_t cap = count + count / 2;
-		struct item **items = count <= GROUP_ITEMS_MAX
-					      ? realloc(g->items, cap * sizeof(struct item *))
-					      : NULL;
 
-		if (!items)
+		if (count > GROUP_ITEMS_MAX ||
+		    !array_resize((void *)&g->items, cap, sizeof(struct item *)))
 			return false;
 		c->bytes += (cap - g->cap) * sizeof(struct item *);
-		g->items = items;
 		g->cap = cap;
 	}
 	for (uint32_t i = at; i < at + removed; i++) {

@@ -1,6 +1,7 @@
 #include "consensus/replica/replica_capture.h"
 
 #include "consensus/replica/replica_host.h"
+#include "engine/base/array.h"
 #include "engine/object/object_api.h"
 #include "engine/store/store_tier.h"
 #include "engine/store/store_trace.h"
@@ -64,18 +65,15 @@ static enum vs_err VS_MUST_USE list_pieces(struct capture *m, uint64_t content, 
 	for (bool more = true; more && off < end; off = e[count - 1].end) {
 		enum vs_err err =
 			object_extents(m->keys, content, off, end, e, BATCH, &count, &more);
-		struct piece *all;
 
 		if (err || !count)
 			return err;
-		if (!may_grow(m, count * sizeof *all))
+		if (!may_grow(m, count * sizeof *m->piece))
 			return VS_ERR_TOOBIG;
-		all = realloc(m->piece, (m->count + count) * sizeof *all);
-		if (!all)
+		if (!array_resize((void *)&m->piece, m->count + count, sizeof *m->piece))
 			return VS_ERR_NOMEM;
-		m->piece = all;
 		for (uint32_t n = 0; n < count; n++)
-			all[m->count++] = (struct piece){.e = e[n], .pack = NO_PACK};
+			m->piece[m->count++] = (struct piece){.e = e[n], .pack = NO_PACK};
 	}
 	return VS_OK;
 }
@@ -83,7 +81,7 @@ static enum vs_err VS_MUST_USE list_pieces(struct capture *m, uint64_t content, 
 /* VS_ERR_NOENT: the chunk has no pack. */
 static enum vs_err VS_MUST_USE hold_pack(struct capture *m, struct piece *p)
 {
-	struct tier_pack pack, *all;
+	struct tier_pack pack;
 	const enum vs_err err =
 		replica_has_tier(m->replica) && tier_of(m)
 			? tier_find_pack(tier_of(m), (struct chunk_id){p->e.index, p->e.data_off},
@@ -95,11 +93,9 @@ static enum vs_err VS_MUST_USE hold_pack(struct capture *m, struct piece *p)
 	if (!m->pack_count || m->pack[m->pack_count - 1].id.nonce != pack.id.nonce) {
 		if (!may_grow(m, sizeof pack))
 			return VS_ERR_TOOBIG;
-		all = realloc(m->pack, (m->pack_count + 1) * sizeof pack);
-		if (!all)
+		if (!array_resize((void *)&m->pack, m->pack_count + 1, sizeof pack))
 			return VS_ERR_NOMEM;
-		m->pack = all;
-		all[m->pack_count++] = pack;
+		m->pack[m->pack_count++] = pack;
 		tier_hold_pack(tier_of(m), &pack);
 	}
 	p->pack = m->pack_count - 1;

@@ -1,6 +1,7 @@
 #include "consensus/replica/replica_df.h"
 
 #include "consensus/node/node_free_space.h"
+#include "engine/base/array.h"
 #include "engine/base/timeouts.h"
 #include "engine/object/object_removed.h"
 #include "engine/object/object_sharing.h"
@@ -74,16 +75,8 @@ static bool add_hold(void *arg, struct bytes key, struct bytes value)
 
 	if (key.len != 17)
 		return true;
-	if (f->count == f->cap) {
-		const uint32_t cap = f->cap ? 2 * f->cap : 64;
-		struct removed_file *more =
-			cap <= FILES_MAX ? realloc(f->at, cap * sizeof *more) : NULL;
-
-		if (!more)
-			return false;
-		f->at = more;
-		f->cap = cap;
-	}
+	if (f->count == FILES_MAX || !array_reserve(f->at, f->cap, f->count + 1))
+		return false;
 	f->at[f->count++] = (struct removed_file){.id = get_be64((const uint8_t *)key.p + 9),
 						  .is_open = object_hold_is_for_open_file(value)};
 	return true;

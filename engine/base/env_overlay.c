@@ -1,5 +1,6 @@
 #include "engine/base/env_overlay.h"
 
+#include "engine/base/array.h"
 #include "engine/base/assert.h"
 #include "engine/base/checksum.h"
 #include "engine/base/hash.h"
@@ -332,19 +333,12 @@ static enum vs_err overlay_pread(struct env_file *f, void *buf, size_t len, uint
 /* The place of a block in the table. */
 static uint8_t **slot_of(struct node *n, uint64_t block)
 {
-	uint64_t i = block / LEAF;
+	uint64_t i = block / LEAF, added = n->leaves;
 
-	if (i >= n->leaves) {
-		uint64_t more = i + i / 2 + 8;
-		uint8_t ***leaf = realloc(n->leaf, more * sizeof(uint8_t **));
-
-		if (!leaf)
-			return NULL;
-		for (uint64_t j = n->leaves; j < more; j++)
-			leaf[j] = NULL;
-		n->leaf = leaf;
-		n->leaves = more;
-	}
+	if (!array_reserve(n->leaf, n->leaves, i + 1))
+		return NULL;
+	while (added < n->leaves)
+		n->leaf[added++] = NULL;
 	if (!n->leaf[i])
 		n->leaf[i] = calloc(LEAF, sizeof(uint8_t *));
 	return n->leaf[i] ? &n->leaf[i][block % LEAF] : NULL;

@@ -1,5 +1,6 @@
 #include "engine/base/expiry.h"
 
+#include "engine/base/array.h"
 #include "engine/base/bytes.h"
 #include "engine/base/checksum.h"
 #include "engine/base/thread.h"
@@ -180,18 +181,6 @@ static void make_space(struct expiry *e, uint64_t now) REQUIRES(e->mutex)
 	prune(e, now, longest_ns / 2);
 }
 
-static bool grow(struct expiry *e) REQUIRES(e->mutex)
-{
-	const size_t cap = e->cap ? 2 * e->cap : 64;
-	struct timer *more = cap > EXPIRY_TIMERS_MAX ? NULL : realloc(e->timer, cap * sizeof *more);
-
-	if (!more)
-		return false;
-	e->timer = more;
-	e->cap = cap;
-	return true;
-}
-
 /* Of the first timer whose key is not lower. */
 static size_t position_of(const struct expiry *e, uint64_t key) REQUIRES(e->mutex)
 {
@@ -219,7 +208,7 @@ static struct timer *find_or_start(struct expiry *e, uint64_t key, uint64_t now)
 		make_space(e, now);
 		at = position_of(e, key);
 	}
-	if (e->count == e->cap && !grow(e))
+	if (e->count == EXPIRY_TIMERS_MAX || !array_reserve(e->timer, e->cap, e->count + 1))
 		return NULL;
 	memmove(e->timer + at + 1, e->timer + at, (e->count++ - at) * sizeof *e->timer);
 	e->timer[at] = (struct timer){.key = key, .asked_ns = now, .kind = EXPIRY_KINDS};

@@ -1,5 +1,6 @@
 #include "engine/base/tally.h"
 
+#include "engine/base/array.h"
 #include "engine/base/checksum.h"
 
 #include <stdlib.h>
@@ -43,7 +44,6 @@ static enum vs_err make_room(struct tally *t)
 {
 	uint32_t window = t->window ? t->window : WINDOW_DEFAULT;
 	uint32_t cap = 2 * t->cap + 64 < window ? 2 * t->cap + 64 : window;
-	struct tally_item *items;
 
 	if (t->cap == window) {
 		merge_equal_keys(t);
@@ -54,10 +54,8 @@ static enum vs_err make_room(struct tally *t)
 		}
 		return VS_OK;
 	}
-	items = realloc(t->items, cap * sizeof *items);
-	if (!items)
+	if (!array_resize((void *)&t->items, cap, sizeof *t->items))
 		return VS_ERR_NOMEM;
-	t->items = items;
 	t->cap = cap;
 	return VS_OK;
 }

@@ -1,3 +1,4 @@
+#include "engine/base/array.h"
 #include "engine/log/log_hold.h"
 #include "engine/log/log_int.h"
 
@@ -31,18 +32,8 @@ struct segment *segment_find(struct log *l, uint64_t id)
 
 enum vs_err segment_reserve(struct log *l)
 {
-	uint32_t cap = l->table_cap ? l->table_cap * 2 : 64;
-	struct segment **table;
-
 	/* one for the log's next spare, one for a value segment */
-	if (l->table_count + 2 <= l->table_cap)
-		return VS_OK;
-	table = realloc(l->table, cap * sizeof(struct segment *));
-	if (!table)
-		return VS_ERR_NOMEM;
-	l->table = table;
-	l->table_cap = cap;
-	return VS_OK;
+	return array_reserve(l->table, l->table_cap, l->table_count + 2) ? VS_OK : VS_ERR_NOMEM;
 }
 
 void segment_insert(struct log *l, struct segment *s)

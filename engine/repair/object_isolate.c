@@ -1,5 +1,6 @@
 #include "engine/repair/object_isolate.h"
 
+#include "engine/base/array.h"
 #include "engine/store/walk.h"
 
 #include <stdlib.h>
@@ -14,7 +15,7 @@ struct run {
 
 struct runs {
 	bool are_known;
-	uint32_t count;
+	uint32_t count, cap;
 	struct run *run;
 };
 
@@ -29,16 +30,14 @@ struct isolation {
 
 static enum vs_err add_block(struct runs *r, uint32_t start, uint32_t end, uint32_t len_max)
 {
-	struct run *last = r->count ? &r->run[r->count - 1] : NULL, *more;
+	struct run *last = r->count ? &r->run[r->count - 1] : NULL;
 
 	if (last && last->end == start && end - last->start <= len_max) {
 		last->end = end;
 		return VS_OK;
 	}
-	more = realloc(r->run, (r->count + 1) * sizeof *more);
-	if (!more)
+	if (!array_reserve(r->run, r->cap, r->count + 1))
 		return VS_ERR_NOMEM;
-	r->run = more;
 	r->run[r->count++] = (struct run){start, end, 0};
 	return VS_OK;
 }

@@ -1,4 +1,5 @@
 /* Walking two trees side by side, and listing their differences.  Memory grows with depth only. */
+#include "engine/base/array.h"
 #include "engine/object/object_date.h"
 #include "engine/snapshot/snapshot_changes.h"
 
@@ -25,27 +26,16 @@ struct walker {
 	const struct snapshot_walk *w;
 	struct level *levels;
 	char *path;
-	size_t depth, cap;
+	size_t depth, cap, path_cap;
 	bool may_have_cycle; /* a directory was not where its record says */
 	struct snapshot_visit visit;
 };
 
 static enum vs_err descend(struct walker *k, struct level level)
 {
-	if (k->depth == k->cap) {
-		size_t cap = 2 * k->cap + 8;
-		struct level *levels = realloc(k->levels, cap * sizeof *levels);
-		char *path;
-
-		if (!levels)
-			return VS_ERR_NOMEM;
-		k->levels = levels;
-		path = realloc(k->path, cap * (KEY_NAME_MAX + 1));
-		if (!path)
-			return VS_ERR_NOMEM;
-		k->path = path;
-		k->cap = cap;
-	}
+	if (!array_reserve(k->levels, k->cap, k->depth + 1) ||
+	    !array_reserve(k->path, k->path_cap, (k->depth + 1) * (KEY_NAME_MAX + 1)))
+		return VS_ERR_NOMEM;
 	if (level.name_off)
 		k->path[level.name_off - 1] = '/';
 	k->levels[k->depth++] = level;

@@ -1,5 +1,6 @@
 #include "engine/transfer/transfer_format.h"
 
+#include "engine/base/array.h"
 #include "engine/base/assert.h"
 #include "engine/store/versioning_record.h"
 
@@ -77,14 +78,10 @@ void frame_parser_fini(struct frame_parser *p)
 
 static enum vs_err reserve(struct frame_parser *p, size_t bytes)
 {
-	uint8_t *buf;
-
 	if (bytes <= p->cap)
 		return VS_OK;
-	buf = realloc(p->buf, bytes);
-	if (!buf)
+	if (!array_resize((void *)&p->buf, bytes, 1))
 		return VS_ERR_NOMEM;
-	p->buf = buf;
 	p->cap = bytes;
 	return VS_OK;
 }

@@ -1,3 +1,4 @@
+#include "engine/base/array.h"
 #include "engine/tree/tree_int.h"
 
 #include <stdlib.h>
@@ -100,16 +101,10 @@ static enum vs_err load_file(struct tree *t, const struct tree_config *c,
 static enum vs_err set_frames(struct tree *t, uint64_t wanted)
 {
 	const uint32_t frames = wanted < UINT32_MAX / 4 ? (uint32_t)wanted : UINT32_MAX / 4;
-	struct tree_write *write = realloc(t->write, (frames + TREE_BITMAP_MAX) * sizeof *write);
-	uint32_t *empty;
 
-	if (!write)
+	if (!array_resize((void *)&t->write, frames + TREE_BITMAP_MAX, sizeof *t->write) ||
+	    !array_resize((void *)&t->empty, frames, sizeof *t->empty))
 		return VS_ERR_NOMEM;
-	t->write = write;
-	empty = realloc(t->empty, frames * sizeof *empty);
-	if (!empty)
-		return VS_ERR_NOMEM;
-	t->empty = empty;
 	return tcache_grow(&t->cache, frames);
 }
 

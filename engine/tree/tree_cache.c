@@ -1,5 +1,6 @@
 #include "engine/tree/tree_cache.h"
 
+#include "engine/base/array.h"
 #include "engine/base/assert.h"
 
 #include <stdlib.h>
@@ -15,6 +16,7 @@ void tcache_fini(struct tcache *c)
 	*c = (struct tcache){0};
 }
 
+/* Every level of every lookup comes here, and with hash.h a search takes a third longer. */
 static uint32_t home(const struct tcache *c, uint64_t page)
 {
 	return (uint32_t)((page * 0x9e3779b97f4a7c15u) >> c->shift);
@@ -45,24 +47,12 @@ static void table_add(struct tcache *c, uint32_t f)
 	c->table[i] = f + 1;
 }
 
+/* The pool is not resident until a frame is used. */
 static bool enlarge_arrays(struct tcache *c, size_t frames)
 {
-	struct tcache_frame *frame = realloc(c->frame, frames * sizeof *frame);
-	uint32_t *stack;
-	uint8_t *pool;
-
-	if (!frame)
-		return false;
-	c->frame = frame;
-	stack = realloc(c->free, frames * sizeof *stack);
-	if (!stack)
-		return false;
-	c->free = stack;
-	pool = realloc(c->pool, frames * TREE_PAGE); /* not resident until a frame is used */
-	if (!pool)
-		return false;
-	c->pool = pool;
-	return true;
+	return array_resize((void *)&c->frame, frames, sizeof *c->frame) &&
+	       array_resize((void *)&c->free, frames, sizeof *c->free) &&
+	       array_resize((void *)&c->pool, frames, TREE_PAGE);
 }
 
 enum vs_err tcache_grow(struct tcache *c, uint32_t frames)

@@ -1,4 +1,6 @@
 /* veristore-admin snapshot: named snapshots, or without a subcommand a checkpoint. */
+#include "engine/base/array.h"
+#include "engine/base/assert.h"
 #include "engine/snapshot/snapshots.h"
 #include "engine/volume/volume.h"
 #include "tools/admin/admin_options.h"
@@ -172,17 +174,15 @@ static void print_listed(const struct admin_frame *f)
 /* A path that arrives in several rows. */
 struct long_path {
 	char *p;
-	size_t len;
+	size_t len, cap;
 };
 
 static bool append(struct long_path *path, struct bytes piece)
 {
-	char *more = realloc(path->p, path->len + piece.len + 1);
-
-	if (!more)
+	if (!array_reserve(path->p, path->cap, path->len + piece.len + 1))
 		return false;
-	memcpy(more + path->len, piece.p, piece.len);
-	path->p = more;
+	vs_assert(path->p);
+	memcpy(path->p + path->len, piece.p, piece.len);
 	path->len += piece.len;
 	return true;
 }
@@ -254,7 +254,7 @@ static bool take_row(const struct admin_client *c, const struct subcommand *sub,
 static enum admin_exit print_rows(struct admin_client *c, const struct admin_request *r,
 				  const struct subcommand *sub)
 {
-	struct long_path path = {NULL, 0};
+	struct long_path path = {.p = NULL};
 	struct admin_frame f;
 	uint64_t total, rows = 0;
 	bool last = false;

@@ -1,5 +1,6 @@
 #include "tools/admin/backup_chain.h"
 
+#include "engine/base/array.h"
 #include "engine/base/assert.h"
 #include "tools/admin/admin_client.h"
 #include "tools/common/progress_bar.h"
@@ -26,7 +27,7 @@ struct link {
 struct backup_chain {
 	struct backup_chain_config config;
 	struct link *link; /* the full backup first */
-	size_t count;
+	size_t count, cap;
 	struct ranges index; /* of the last one; a single range if it has none */
 	size_t *source;      /* for each range, the link that has its frames */
 	struct link *active; /* the only one with a descriptor, apart from pipes */
@@ -151,14 +152,13 @@ static void rewind_link(struct link *l)
 
 static enum vs_err add_link(struct backup_chain *c, const char *name)
 {
-	struct link *l = realloc(c->link, (c->count + 1) * sizeof *l);
 	uint64_t done, total;
+	struct link *l;
 	enum vs_err err;
 
-	if (!l)
+	if (!array_reserve(c->link, c->cap, c->count + 1))
 		return blame(c, name, VS_ERR_NOMEM);
-	c->link = l;
-	l += c->count++;
+	l = &c->link[c->count++];
 	*l = (struct link){.name = strdup(name)};
 	err = l->name ? open_link(c, l) : VS_ERR_NOMEM;
 	if (err)

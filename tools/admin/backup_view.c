@@ -1,5 +1,6 @@
 #include "tools/admin/backup_view.h"
 
+#include "engine/base/array.h"
 #include "engine/object/object_recover.h"
 #include "engine/object/object_saved.h"
 
@@ -61,7 +62,6 @@ static enum vs_err note_overwritten(void *view, struct bytes key, struct bytes v
 	struct object_aside saved;
 	struct object_raw raw;
 	struct object o;
-	uint64_t *grown;
 
 	(void)value;
 	if (key.len != 17 ||
@@ -69,11 +69,9 @@ static enum vs_err note_overwritten(void *view, struct bytes key, struct bytes v
 	    saved.kind == ASIDE_PENDING || saved.moved.object ||
 	    object_get(v->keys, get_be64(key_name(key).p), &raw, &o) || !o.size)
 		return VS_OK;
-	grown = realloc(v->overwritten, (v->overwritten_count + 1) * sizeof *grown);
-	if (!grown)
+	if (!array_reserve(v->overwritten, v->overwritten_cap, v->overwritten_count + 1))
 		return VS_ERR_NOMEM;
-	v->overwritten = grown;
-	grown[v->overwritten_count++] = saved.file;
+	v->overwritten[v->overwritten_count++] = saved.file;
 	return VS_OK;
 }
 

@@ -26,7 +26,7 @@ struct backup_view {
 	struct keyspace *keys;
 	struct pair_table *table;
 	uint64_t *overwritten; /* the files that have a previous version */
-	size_t overwritten_count;
+	size_t overwritten_count, overwritten_cap;
 };
 
 /* source is chosen.  Call backup_view_close after an error too. */

@@ -1,5 +1,6 @@
 #include "tools/csi/provisioner.h"
 
+#include "engine/base/array.h"
 #include "engine/base/assert.h"
 #include "engine/volume/volume.h"
 
@@ -115,17 +116,10 @@ static bool read_snapshot(struct bytes row, struct provisioned *p)
 	return read_sizes(row, p);
 }
 
-/* The capacity is the next power of two. */
 static enum vs_err append(struct provisioned_list *list, const struct provisioned *p)
 {
-	if (!(list->count & (list->count - 1))) {
-		struct provisioned *grown =
-			reallocarray(list->items, list->count ? 2 * list->count : 1, sizeof *p);
-
-		if (!grown)
-			return VS_ERR_NOMEM;
-		list->items = grown;
-	}
+	if (!array_reserve(list->items, list->cap, list->count + 1))
+		return VS_ERR_NOMEM;
 	list->items[list->count++] = *p;
 	return VS_OK;
 }

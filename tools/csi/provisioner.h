@@ -22,7 +22,7 @@ struct provisioned {
 /* In the order of their ids.  The caller frees `items`, also after a failure. */
 struct provisioned_list {
 	struct provisioned *items;
-	size_t count;
+	size_t count, cap;
 };
 
 /* The volumes that are ready. */

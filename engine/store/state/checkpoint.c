@@ -14,6 +14,7 @@
  */
 #include "engine/store/state/checkpoint.h"
 
+#include "engine/base/array.h"
 #include "engine/log/log_check.h"
 #include "engine/log/log_value.h"
 #include "engine/store/replog.h"
@@ -246,14 +247,9 @@ static bool is_dead(const struct log_segment *g, const struct frozen *f)
 
 static enum vs_err grow_segs(struct store *s, struct frozen *f)
 {
-	uint32_t cap = log_segments(s->log, NULL, 0) + 16;
-	struct log_segment *p = realloc(f->segs, cap * sizeof *p);
+	const uint32_t count = log_segments(s->log, NULL, 0) + 16;
 
-	if (!p)
-		return VS_ERR_NOMEM;
-	f->segs = p;
-	f->cap = cap;
-	return VS_OK;
+	return array_reserve(f->segs, f->cap, count) ? VS_OK : VS_ERR_NOMEM;
 }
 
 /*

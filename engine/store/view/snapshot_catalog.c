@@ -1,13 +1,20 @@
 /* Reading the list of named snapshots, and opening a view of one. */
 #include "engine/store/snapshot_catalog.h"
+#include "engine/base/array.h"
 #include "engine/store/state/pin.h"
 #include "engine/store/volume_record.h"
 
 #include <stdlib.h>
 
+struct loading {
+	struct snapshot_catalog *catalog;
+	uint32_t cap;
+};
+
 static enum vs_err load_record(void *arg, struct bytes key, struct bytes value)
 {
-	struct snapshot_catalog *c = arg;
+	struct loading *l = arg;
+	struct snapshot_catalog *c = l->catalog;
 
 	if (key_id(key) == snapshot_id(c->volume, 0))
 		return snapshot_record_decode(value, &c->head);
@@ -16,14 +23,8 @@ static enum vs_err load_record(void *arg, struct bytes key, struct bytes value)
 		return VS_ERR_END;
 	if (c->count == SNAPSHOTS_MAX)
 		return VS_ERR_CORRUPT_VALUE;
-	if (!(c->count & (c->count + 1))) {
-		struct snapshot_record *more =
-			realloc(c->snapshots, (2 * c->count + 1) * sizeof *more);
-
-		if (!more)
-			return VS_ERR_NOMEM;
-		c->snapshots = more;
-	}
+	if (!array_reserve(c->snapshots, l->cap, c->count + 1))
+		return VS_ERR_NOMEM;
 	return snapshot_record_decode(value, &c->snapshots[c->count++]);
 }
 
@@ -36,7 +37,7 @@ enum vs_err snapshot_catalog_load(struct store *s, const struct store_pin *pin, 
 					 .head.created_ns = snapshot_id(volume, 0)};
 	key_kind(&prefix, KEY_SNAPSHOT);
 	snapshot_head_key(&first, volume);
-	return store_walk(s, pin, &prefix, &first, load_record, out);
+	return store_walk(s, pin, &prefix, &first, load_record, &(struct loading){.catalog = out});
 }
 
 void snapshot_catalog_free(struct snapshot_catalog *c)

@@ -2,6 +2,7 @@
  * One HTTP/2 connection.  Its thread owns the session and the streams.  A call that may wait gets
  * a thread, which hands its stream back through a pipe.
  */
+#include "engine/base/array.h"
 #include "engine/base/assert.h"
 #include "tools/common/words.h"
 #include "tools/csi/grpc/grpc.h"
@@ -28,7 +29,7 @@ struct stream {
 	int returns; /* the pipe */
 	const struct grpc_method *method;
 	uint8_t *request;
-	size_t request_len, sent_len;
+	size_t request_len, request_cap, sent_len;
 	bool is_too_large, is_running, is_closed;
 	pthread_t thread;
 	enum grpc_code code;
@@ -223,7 +224,6 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const ui
 		   size_t len, void *arg)
 {
 	struct stream *s = nghttp2_session_get_stream_user_data(session, id);
-	uint8_t *grown;
 
 	(void)flags;
 	(void)arg;
@@ -233,11 +233,9 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const ui
 	s->is_too_large |= s->request_len + len > GRPC_REQUEST_MAX;
 	if (s->is_too_large)
 		return 0;
-	grown = realloc(s->request, s->request_len + len);
-	if (!grown)
+	if (!array_reserve(s->request, s->request_cap, s->request_len + len))
 		return NGHTTP2_ERR_CALLBACK_FAILURE;
-	memcpy(grown + s->request_len, data, len);
-	s->request = grown;
+	memcpy(s->request + s->request_len, data, len);
 	s->request_len += len;
 	return 0;
 }

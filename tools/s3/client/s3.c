@@ -5,6 +5,7 @@
  * A silent connection is abandoned long before the timeout, so that the caller can try a new one.
  * That patience grows after each such failure, and follows the server's delays after a success.
  */
+#include "engine/base/array.h"
 #include "engine/base/clock.h"
 #include "engine/base/lack.h"
 #include "engine/base/thread.h"
@@ -64,7 +65,7 @@ struct request {
 	size_t sent;
 	struct writer data; /* for a partial reply */
 	char *text;         /* any other reply; the caller frees it */
-	size_t text_len;
+	size_t text_len, text_cap;
 	CURL *curl;
 	curl_socket_t socket;
 	long status;
@@ -151,7 +152,6 @@ static size_t receive(char *buf, size_t size, size_t count, void *arg)
 {
 	struct request *r = arg;
 	size_t len = size * count;
-	char *text;
 
 	curl_easy_getinfo(r->curl, CURLINFO_RESPONSE_CODE, &r->status);
 	if (r->status == 206 && r->data.cap) {
@@ -160,11 +160,9 @@ static size_t receive(char *buf, size_t size, size_t count, void *arg)
 	}
 	if (r->text_len + len > REPLY_MAX + r->data.cap)
 		return 0;
-	text = realloc(r->text, r->text_len + len + 1);
-	if (!text)
+	if (!array_reserve(r->text, r->text_cap, r->text_len + len + 1))
 		return 0;
-	memcpy(text + r->text_len, buf, len);
-	r->text = text;
+	memcpy(r->text + r->text_len, buf, len);
 	r->text_len += len;
 	return len;
 }

@@ -356,7 +356,8 @@ static int64_t period_days(const struct run *r, const struct lifecycle_rule *rul
 
 static enum vs_err VS_MUST_USE walk_objects(struct run *r, uint32_t number)
 {
-	const struct lifecycle_rules only = {1, &r->lifecycle.rules.rule[number % VERSIONS_WALK]};
+	const struct lifecycle_rules only = {
+		.count = 1, .rule = &r->lifecycle.rules.rule[number % VERSIONS_WALK]};
 	struct text after = {0};
 	enum vs_err err = VS_OK;
 	int64_t next_s;

@@ -1,5 +1,7 @@
 #include "tools/s3/server/sink.h"
 
+#include "engine/base/array.h"
+
 #include <stdlib.h>
 
 #define BUFFER_MIN 8192u
@@ -62,7 +64,6 @@ static enum vs_err VS_MUST_USE make_room(struct sink *s, size_t len)
 {
 	const size_t chunk = replica_chunk_bytes(actor_replica(s->actor));
 	size_t cap = s->cap ? s->cap : BUFFER_MIN;
-	uint8_t *buf;
 
 	if (s->len == chunk)
 		return flush(s);
@@ -70,10 +71,8 @@ static enum vs_err VS_MUST_USE make_room(struct sink *s, size_t len)
 		cap *= 2;
 	if (cap == s->cap)
 		return VS_OK;
-	buf = realloc(s->buf, cap);
-	if (!buf)
+	if (!array_resize((void *)&s->buf, cap, 1))
 		return VS_ERR_NOMEM;
-	s->buf = buf;
 	s->cap = cap;
 	return VS_OK;
 }

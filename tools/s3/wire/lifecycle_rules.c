@@ -1,5 +1,6 @@
 #include "tools/s3/wire/lifecycle_rules.h"
 
+#include "engine/base/array.h"
 #include "engine/base/checksum.h"
 #include "tools/s3/common/xml.h"
 
@@ -189,13 +190,10 @@ static enum fault end_rule(struct reading *r)
 {
 	struct lifecycle_rules *out = r->out;
 	const enum fault fault = check_rule(r);
-	struct lifecycle_rule *all =
-		fault ? NULL : realloc(out->rule, (out->count + 1) * sizeof *all);
 
-	if (!all)
+	if (fault || !array_reserve(out->rule, out->cap, out->count + 1))
 		return fault ? fault : FAULT_UNAVAILABLE;
-	out->rule = all;
-	all[out->count++] = r->rule;
+	out->rule[out->count++] = r->rule;
 	r->rule = no_rule;
 	r->seen = 0;
 	r->has_status = false;

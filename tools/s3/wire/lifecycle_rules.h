@@ -38,6 +38,7 @@ struct lifecycle_rule {
 struct lifecycle_rules {
 	uint32_t count;
 	struct lifecycle_rule *rule;
+	uint32_t cap;
 };
 
 struct lifecycle_object {

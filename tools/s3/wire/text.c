@@ -1,5 +1,6 @@
 #include "tools/s3/wire/text.h"
 
+#include "engine/base/array.h"
 #include "tools/common/words.h"
 #include "tools/s3/common/sigv4.h"
 
@@ -20,16 +21,10 @@ void text_fini(struct text *t)
 
 char *text_take(struct text *t, size_t len)
 {
-	if (!t->bad && len >= t->cap - t->len) {
-		size_t cap = t->len + len + 1 + (t->cap > 512 ? t->cap : 512);
-		char *p = cap > len ? realloc(t->p, cap) : NULL;
+	const size_t spare = 512; /* most texts then need one allocation */
 
-		t->bad = !p;
-		if (p) {
-			t->p = p;
-			t->cap = cap;
-		}
-	}
+	if (!t->bad && len >= t->cap - t->len)
+		t->bad = len > SIZE_MAX / 4 || !array_reserve(t->p, t->cap, t->len + len + spare);
 	if (t->bad)
 		return NULL;
 	t->len += len;
