@@ -56,6 +56,7 @@ struct replog {
 	bool lossy, torn; /* fixed */
 	uint64_t hole_from,
 		hole_to; /* fixed: the first and last entry found damaged at start; or 0 */
+	uint64_t hole_segment_from, hole_segment_to; /* fixed: their segments */
 	/* of the thread that applies */
 	uint8_t *head;
 	uint32_t head_cap;

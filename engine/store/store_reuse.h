@@ -29,6 +29,12 @@ uint64_t store_reuse_last_index(struct store *old);
 enum vs_err VS_MUST_USE store_reuse_chunk(struct store *s, struct store *old,
 					  const struct store_chunk *c, void *buf);
 
+/*
+ * True: the data of c is intact and now in buf, but lies beside an entry that old has found
+ * damaged.  It is to be copied, because only a rebuild could repair that segment in the new store.
+ */
+bool store_reuse_rescue(struct store *old, const struct store_chunk *c, void *buf);
+
 /* The keys up to `until`, in which the new store already has the whole state of entry `index`. */
 struct store_reuse_range {
 	struct key next; /* the first that was not compared yet; starts zeroed */

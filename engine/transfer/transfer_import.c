@@ -172,19 +172,6 @@ static enum vs_err from_base(struct transfer_import *im, const struct store_chun
 	return VS_OK;
 }
 
-/* For a chunk that the transfer takes this side to have. */
-static enum vs_err keep_chunk(struct transfer_import *im, const struct store_chunk *c)
-{
-	enum vs_err err = im->config.resume ? store_build_keep(im->build, c) : VS_ERR_NOENT;
-
-	if (err == VS_ERR_NOENT && im->config.old)
-		err = store_reuse_chunk(store_build_store(im->build), im->config.old, c, NULL);
-	if (err != VS_ERR_NOENT || c->index <= im->base)
-		return err;
-	im->config.old_index = c->index - 1;
-	return VS_ERR_STALE;
-}
-
 /*
  * The old store's copy needs no new space.  It may also be the last good one of a chunk that the
  * sender could not read, or has left to the tier.  VS_ERR_NOENT: there is none.
@@ -194,8 +181,24 @@ static enum vs_err reuse_chunk(struct transfer_import *im, const struct frame *f
 {
 	if (!im->config.old)
 		return VS_ERR_NOENT;
+	if (store_reuse_rescue(im->config.old, c, im->data))
+		return store_build_chunk(im->build, c, im->data);
 	return store_reuse_chunk(store_build_store(im->build), im->config.old, c,
 				 f->type == FRAME_CHUNK ? im->data : NULL);
+}
+
+/* For a chunk that the transfer takes this side to have. */
+static enum vs_err keep_chunk(struct transfer_import *im, const struct frame *f,
+			      const struct store_chunk *c)
+{
+	enum vs_err err = im->config.resume ? store_build_keep(im->build, c) : VS_ERR_NOENT;
+
+	if (err == VS_ERR_NOENT)
+		err = reuse_chunk(im, f, c);
+	if (err != VS_ERR_NOENT || c->index <= im->base)
+		return err;
+	im->config.old_index = c->index - 1;
+	return VS_ERR_STALE;
 }
 
 static enum vs_err put_chunk(struct transfer_import *im, const struct frame *f,
@@ -233,7 +236,7 @@ static enum vs_err take_chunk(struct transfer_import *im, const struct frame *f)
 	if (err)
 		return err;
 	if (f->type == FRAME_BASE && (im->config.resume || im->config.old))
-		err = keep_chunk(im, &c);
+		err = keep_chunk(im, f, &c);
 	else if ((err = reuse_chunk(im, f, &c)) == VS_ERR_NOENT)
 		err = put_chunk(im, f, &c);
 	if (err)

@@ -4,6 +4,7 @@
  * repeated.  F67, F70, F83.
  */
 #include "engine/store/install.h"
+#include "engine/store/replog_int.h"
 #include "engine/store/store_reuse.h"
 #include "engine/transfer/transfer.h"
 #include "tests/unit/test_replog_util.h"
@@ -211,12 +212,33 @@ static void test_old_store_stays_whole_without_room_F56(void **state)
 	env_mem_free(m);
 }
 
+/* A log with that entry would have it repaired.  In the new store, it would need a rebuild. */
+static void test_damaged_entry_stays_behind(void **state)
+{
+	struct env_mem *m = old_disk(false);
+	struct store *s = member_open(m, true);
+	struct log_segment segment;
+	struct replog_slot slot;
+	char name[32];
+
+	(void)state;
+	assert_true(replog_find(s->replog, OLD_APPLIED + 1, &slot));
+	OK(log_segment_get(s->log, slot.segment, &segment));
+	OK(store_close(s));
+	snprintf(name, sizeof name, "log/%08x", segment.slot);
+	assert_true(env_mem_flip(m, name, slot.off + LOG_RECORD_HEADER, 4));
+	OK(receive(m, false));
+	assert_true(check(m, false));
+	env_mem_free(m);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_old_store_stays_whole_without_room_F56),
 		cmocka_unit_test(test_power_cut_everywhere_F67_F70),
 		cmocka_unit_test(test_power_cut_while_deleted_data_is_dropped_F56),
+		cmocka_unit_test(test_damaged_entry_stays_behind),
 	};
 	struct env_mem *m = env_mem_new(1);
 	int failed;

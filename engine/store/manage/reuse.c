@@ -6,6 +6,7 @@
 #include "engine/store/chunk/mover.h"
 #include "engine/store/manage/recover.h"
 #include "engine/store/read/read.h"
+#include "engine/store/replog_int.h"
 #include "engine/store/space/cleaner.h"
 #include "engine/store/space/reclaim.h"
 #include "engine/store/space/space.h"
@@ -60,6 +61,23 @@ static enum vs_err put_record(struct store *s, struct chunk_id id, const struct 
 	return store_stop_if_fatal(s, store_load(s, key_bytes(&k), &value, true));
 }
 
+static bool reads_intact(struct store *old, const struct chunk_record *c, void *buf)
+{
+	return !log_read(old->log, 0, c->place, 0, buf, c->len) &&
+	       chunk_matches(buf, c->len, c->table);
+}
+
+bool store_reuse_rescue(struct store *old, const struct store_chunk *c, void *buf)
+{
+	struct chunk_record record = {.len = c->len, .table = c->table};
+	const struct replog *r = old->replog;
+
+	return r->hole_segment_from &&
+	       !locate(old, (struct chunk_id){c->index, c->data_off}, &record) &&
+	       record.place.segment >= r->hole_segment_from &&
+	       record.place.segment <= r->hole_segment_to && reads_intact(old, &record, buf);
+}
+
 enum vs_err store_reuse_chunk(struct store *s, struct store *old, const struct store_chunk *c,
 			      void *buf)
 {
@@ -69,8 +87,7 @@ enum vs_err store_reuse_chunk(struct store *s, struct store *old, const struct s
 
 	if (err)
 		return err;
-	if (buf && (log_read(old->log, 0, record.place, 0, buf, c->len) ||
-		    !chunk_matches(buf, c->len, c->table)))
+	if (buf && !reads_intact(old, &record, buf))
 		return VS_ERR_NOENT;
 	record.place = in_old_store;
 	return put_record(s, id, &record);

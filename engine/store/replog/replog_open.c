@@ -50,6 +50,9 @@ static enum vs_err take_entry(struct replog *r, const struct log_record *rec) RE
 	if (rec->damaged) {
 		r->hole_from = r->hole_from ? r->hole_from : rec->index;
 		r->hole_to = rec->index;
+		r->hole_segment_to = rec->data.segment;
+		if (!r->hole_segment_from)
+			r->hole_segment_from = rec->data.segment;
 	}
 	return VS_OK;
 }
