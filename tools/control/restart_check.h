@@ -1,6 +1,10 @@
 /*
  * restart_check: whether what the daemon needs only at its start is still usable.
  *
+ * A check that the start makes too belongs in start_check.h.  These files have only what a start
+ * learns by opening the store, by listening or from its peers, which it cannot do beside the
+ * running daemon, and what would keep a start waiting instead of failing it.
+ *
  * Thread rule: thread-safe; reads files, and on a client may dial the members.
  */
 #ifndef VS_TOOLS_RESTART_CHECK_H
