@@ -29,7 +29,7 @@
 #define EVERY_MAX_MS (366 * UNITS_DAY)
 
 struct arguments {
-	const char *place, *options, *every, *delete_id, *key;
+	const char *place, *options, *every, *delete_id;
 	const char *counts[BACKUP_PERIODS];
 	bool is_plain, now, off;
 };
@@ -99,21 +99,21 @@ static bool put_periods(struct admin_request *r, const struct arguments *a)
 	return true;
 }
 
-static bool put_key(struct admin_request *r, const struct arguments *a)
+static bool put_key(struct admin_request *r, const struct admin_client *c, bool is_plain)
 {
 	struct stat st;
 
-	if (a->is_plain) {
+	if (is_plain) {
 		admin_put_bytes(&r->w, "key_file", bytes_text(""));
 		admin_put_number(&r->w, "plain", 1);
 		return true;
 	}
-	if (!a->key)
+	if (!c->keys)
 		return true;
-	if (stat(a->key, &st) || S_ISREG(st.st_mode))
-		return put_path(r, "key_file", a->key);
+	if (!stat(c->key_path, &st) && S_ISREG(st.st_mode))
+		return put_path(r, "key_file", c->key_path);
 	admin_say("the daemon reads the key for every backup, so %s must be a regular file",
-		  a->key);
+		  c->key_path);
 	return false;
 }
 
@@ -124,8 +124,6 @@ static void print_schedule(const struct admin_frame *f)
 
 	if (!*admin_text(f, "place", &text)) {
 		puts("no backups are scheduled");
-		if (*admin_text(f, "error", &text))
-			words_line(stdout, "failed     %s", text.text);
 		return;
 	}
 	words_line(stdout, "place      %s", text.text);
@@ -161,14 +159,13 @@ static void print_schedule(const struct admin_frame *f)
 
 enum admin_exit admin_backup_schedule(struct admin_client *c, int argc, char **argv)
 {
-	struct arguments a = {.key = c->key_path};
+	struct arguments a = {.place = NULL};
 	const struct admin_option own[] = {{"hourly", NULL, &a.counts[BACKUP_HOURLY]},
 					   {"daily", NULL, &a.counts[BACKUP_DAILY]},
 					   {"weekly", NULL, &a.counts[BACKUP_WEEKLY]},
 					   {"every", NULL, &a.every},
 					   {"keep", NULL, &a.counts[BACKUP_EVERY]},
 					   {"options", NULL, &a.options},
-					   {"key", NULL, &a.key},
 					   {"no-encrypt", &a.is_plain, NULL},
 					   {"now", &a.now, NULL},
 					   {"delete", NULL, &a.delete_id},
@@ -184,7 +181,7 @@ enum admin_exit admin_backup_schedule(struct admin_client *c, int argc, char **a
 	a.place = argc ? argv[0] : NULL;
 	admin_request_init(&r, "backup_schedule", !a.now);
 	unchanged_len = r.w.len;
-	if (!put_place(&r, &a) || !put_periods(&r, &a) || !put_key(&r, &a))
+	if (!put_place(&r, &a) || !put_periods(&r, &a) || !put_key(&r, c, a.is_plain))
 		return ADMIN_USAGE;
 	if (a.delete_id)
 		admin_put_bytes(&r.w, "delete",

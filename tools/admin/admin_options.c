@@ -141,16 +141,17 @@ int admin_options(struct admin_client *c, int argc, char **argv, const struct ad
 	int n = 0, o, options = -1, given[ADMIN_OPTIONS_MAX] = {0};
 
 	memset(all, 0, sizeof all);
+	memcpy(all, common, sizeof common);
 	for (; own && own[n].name; n++) {
 		vs_assert(n < (int)ADMIN_OPTIONS_MAX);
 		snprintf(names[n], sizeof names[n], "%.*s", (int)strcspn(own[n].name, "."),
 			 own[n].name);
-		all[n] = (struct option){names[n], own[n].text ? required_argument : no_argument,
-					 NULL, OWN + n};
+		all[COMMON + (size_t)n] =
+			(struct option){names[n], own[n].text ? required_argument : no_argument,
+					NULL, OWN + n};
 		if (own[n].text && !strcmp(own[n].name, "options"))
 			options = n;
 	}
-	memcpy(all + n, common, sizeof common); /* an own option hides one with its name */
 	snprintf(letters, sizeof letters, "%s:s:hV%s", ordered ? "+" : "", options < 0 ? "" : "o:");
 	optind = 0; /* GNU getopt: begin anew */
 	while ((o = getopt_long(argc, argv, letters, all, NULL)) != -1) {

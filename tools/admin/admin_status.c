@@ -230,7 +230,7 @@ static void print_backup(FILE *out, const struct admin_frame *f, const char *lab
 			human_time(field.number, time),
 			human_seconds(admin_number(f, "backup_age_s"), age));
 	else
-		fprintf(out, "%swanted, but there is no good one yet\n", label);
+		fprintf(out, "%sscheduled, but there is no good one yet\n", label);
 	if (admin_number(f, "last_verified_backup_s"))
 		fprintf(out, "%*sthe last verified one is %s old\n", (int)strlen(label), "",
 			human_seconds(admin_number(f, "backup_verified_age_s"), age));

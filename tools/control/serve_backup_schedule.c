@@ -4,7 +4,6 @@
 #include "engine/repository/repository.h"
 #include "engine/repository/series.h"
 #include "engine/tier/pack/pack.h"
-#include "tools/common/key_file.h"
 #include "tools/common/mountinfo.h"
 #include "tools/config/config.h"
 #include "tools/control/backup_runner.h"
@@ -187,20 +186,6 @@ static enum vs_err check_place(const struct admin_commands *c, const struct back
 	return err;
 }
 
-/* The daemon reads it for each backup, so it does not matter whether the command can. */
-static enum vs_err check_key_file(struct bytes request, char *why)
-{
-	char path[OBJSTORE_URL_MAX];
-	struct keyring *keys;
-
-	if (!has_text(request, "key_file", path, sizeof path) || !*path)
-		return VS_OK;
-	if (!key_file_load(path, &keys, why, ADMIN_WHY_MAX))
-		return VS_ERR_INVAL;
-	keyring_free(keys);
-	return VS_OK;
-}
-
 /* --- deleting one backup --- */
 
 static const struct listed_backup *find_own(const struct inventory *v, uint64_t series,
@@ -332,19 +317,6 @@ static enum vs_err apply(void *arg, struct backup_schedule *s)
 	return apply_counts(change, s);
 }
 
-/* Whoever names a place wants backups, so health reports that there are none. */
-static enum vs_err note_refusal(void *arg, struct backup_schedule *s)
-{
-	const struct change *change = arg;
-
-	if (*s->place.url || !strncmp(s->error, change->why, sizeof s->error - 1))
-		return VS_ERR_END;
-	if (!*s->error)
-		s->since_s = change->now_s;
-	snprintf(s->error, sizeof s->error, "%.*s", (int)sizeof s->error - 1, change->why);
-	return VS_OK;
-}
-
 static enum vs_err await_backup(struct keyspace *keys, uint64_t after,
 				const struct vs_progress *progress, char *why)
 {
@@ -376,26 +348,20 @@ static enum vs_err change_schedule(const struct admin_commands *c, struct bytes 
 	struct backup_schedule trial;
 	struct objstore_address place;
 	char id[MANIFEST_NAME_MAX];
-	const bool names_place = has_place(request, &place);
-	enum vs_err err;
+	enum vs_err err = c->read_only ? VS_ERR_ROFS : VS_OK;
 
-	if (c->read_only)
-		return VS_ERR_ROFS;
 	change.deletes = has_text(request, "delete", id, sizeof id);
 	/* A refused command must not leave a new directory behind. */
-	err = backup_schedule_get(keys, &trial);
+	if (!err)
+		err = backup_schedule_get(keys, &trial);
 	if (!err)
 		err = apply(&change, &trial);
-	if (!err)
-		err = check_key_file(request, why);
-	if (!err && names_place)
+	if (!err && has_place(request, &place))
 		err = check_place(c, &trial, progress, &change);
 	if (!err && change.deletes)
 		err = delete_backup(c, &trial, id, progress, why);
 	if (!err)
 		err = backup_schedule_change(keys, apply, &change);
-	if (err && names_place && *why) /* the refusal is the answer, even if this fails */
-		(void)!backup_schedule_change(keys, note_refusal, &change);
 	if (err)
 		return err;
 	if (change.protection)
@@ -408,7 +374,7 @@ static enum vs_err change_schedule(const struct admin_commands *c, struct bytes 
 
 void serve_put_backup_status(const struct backup_schedule *s, uint64_t now_s, struct writer *w)
 {
-	if (!*s->place.url && !*s->error)
+	if (!*s->place.url)
 		return;
 #define PUT(key, value, name, help) admin_put_number(w, key, value);
 	BACKUP_STATISTICS(PUT)

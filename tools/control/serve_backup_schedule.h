@@ -8,8 +8,6 @@
  *
  * Without changes it only reads.  What is not given stays as it is.  With now, the answer
  * comes once a backup that began after the request has ended, and is an error if that failed.
- * If a request names a place and is refused while there is no schedule, the reason is stored as the
- * schedule's error, until another is accepted.
  *
  * Thread rule: thread-safe.
  */
@@ -29,7 +27,7 @@
 	       "backup_overdue",                                                                \
 	       "1 if that age exceeds two intervals, or nothing was verified for a month.")     \
 	METRIC("backup_failing", *s->error || *s->checks.barred_why, "backup_failing",          \
-	       "1 if the set-up or the last backup failed, or a member cannot use the place.")  \
+	       "1 if the last scheduled backup failed, or a member cannot use the place.")      \
 	METRIC("last_verified_backup_s", s->checks.verified_s,                                  \
 	       "last_verified_backup_timestamp_seconds",                                        \
 	       "The time of the last backup that was read back whole, 0 for none.")             \
@@ -39,7 +37,7 @@
 
 enum vs_err serve_backup_schedule(void *arg, struct bytes request,
 				  const struct vs_progress *progress, struct writer *w, char *why);
-/* The fields of the status; none if no backups are wanted. */
+/* The fields of the status; none if the schedule is off. */
 void serve_put_backup_status(const struct backup_schedule *s, uint64_t now_s, struct writer *w);
 
 #endif

@@ -418,10 +418,7 @@ static void check_backup_schedule(const struct health_facts *f, struct health *h
 
 	if (!s)
 		return;
-	if (*s->error && !*s->place.url)
-		health_report(h, BACKUP_NOT_SET_UP, 0, "the backups could not be set up%s%.200s",
-			      f->with_names ? ": " : "", f->with_names ? s->error : "");
-	else if (*s->error)
+	if (*s->error)
 		health_report(h, BACKUP_FAILING, 0, "the last scheduled backup failed%s%.200s",
 			      f->with_names ? ": " : "", f->with_names ? s->error : "");
 	else if (*s->checks.barred_why && s->checks.barred_node)

@@ -221,9 +221,6 @@ static const struct {
 				   "backup'; tier-backup=0 accepts an old one"},
 	[TIER_BACKUP_DETACHED] = {"tier-backup-overdue", HEALTH_DEGRADED,
 				  "run 'veristore-admin tier drop-backups' on a mount without ro"},
-	[BACKUP_NOT_SET_UP] = {"backup-failing", HEALTH_DEGRADED,
-			       "correct that, and run 'veristore-admin backup schedule PLACE' "
-			       "again; 'backup schedule --off' does without backups"},
 	[BACKUP_FAILING] =
 		{"backup-failing", HEALTH_DEGRADED,
 		 "correct that on the leader, and run 'veristore-admin backup schedule --now'"},
