@@ -54,8 +54,8 @@ struct lookup {
 
 /*
  * The attributes of object id for a lookup, with a grant that holds if the name is read afterwards.
- * A lookup has its directory's lock, so it does not wait for a silent holder of the object.  It
- * then gives the stored attributes, with out->is_withheld.
+ * A lookup has its directory's lock, so it waits neither for a silent holder of the object nor
+ * behind a thread that does.  It then gives the stored attributes, with out->is_withheld.
  */
 enum vs_err VS_MUST_USE cache_stat_entry(struct fs *fs, const struct lookup *l, uint64_t id,
 					 struct vfs_attr *out);

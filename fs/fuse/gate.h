@@ -16,11 +16,18 @@
  * if no further one can be had, does it wait where it is.
  *
  * It keeps no directory locked.  The kernel has that lock around unlink, rmdir, rename and link.
- * If the holder of a delegation is silent, these get ESTALE, and the kernel begins the call again
- * (retry_estale).  Its check of the directory's permissions precedes the lock, so that GETATTR
- * waits instead.  The kernel repeats a call only once, and names no caller in another PID
- * namespace.  It checks a directory that moves to another parent under the locks (vfs_rename).  In
- * those cases a request waits with the lock.
+ * If an operand is *withheld*, by a silent mount or by a thread that waits for one with its claim,
+ * these get ESTALE, and the kernel begins the call again (retry_estale).  Its check of the
+ * directory's permissions precedes the lock, so that GETATTR waits instead.  Until it has come, no
+ * reply lets the kernel cache them.
+ *
+ * A directory that changes its parent is checked under the locks, after the lookup of the new name
+ * (vfs_rename).  So the first GETATTR of a withheld directory is treated likewise, if its caller
+ * has looked up another name since it found that.
+ *
+ * The kernel repeats a call only once, and names no caller in another PID namespace.  It checks the
+ * target of an exchange right after its lookup, and hides the error from the check of a link's
+ * source (may_linkat).  In those cases a request waits with the lock.
  *
  * Thread rule: gate_serve from any worker between start and stop.
  */

@@ -47,7 +47,8 @@ static const struct terms {
 	[RECALL_YIELD] = {0, GOAL_RELEASED, UNTIL_FAILED_OVER, .keep_ms = 0},
 	[RECALL_USE] = {0, GOAL_RELEASED, UNTIL_FAILED_OVER, .keep_ms = LOCK_LATE_MS},
 	[RECALL_LOCKS] = {0, GOAL_RELEASED, UNTIL_EXPIRED, .keep_ms = FOR_EVER, .limit_ms = 2000},
-	[RECALL_LOOKUP] = {0, GOAL_RELEASED, UNTIL_EXPIRED, .keep_ms = FOR_EVER, .limit_ms = 500},
+	[RECALL_LOOKUP] = {0, GOAL_RELEASED, UNTIL_EXPIRED, .keep_ms = FOR_EVER,
+			   .limit_ms = WITHHELD_MS},
 	[RECALL_SHOW] = {QUESTION_SAVE, GOAL_SERVED, UNTIL_SILENT, .pardon = PARDON_ALL},
 	[RECALL_IDLE] = {QUESTION_DISOWN, GOAL_SERVED, UNTIL_SILENT, .pardon = PARDON_ALL},
 	[RECALL_STORES] = {QUESTION_SAVE, GOAL_SERVED, .patience = UNTIL_EXPIRED},
@@ -191,6 +192,17 @@ bool capability_may_be_own(struct fs *fs, uint64_t id, uint32_t rights)
 	struct search s = {rights, fs->session - 1, 0, {.object = id}};
 
 	return search(fs, &s) || s.found.session == fs->session;
+}
+
+bool capability_holds_up_claim(struct fs *fs, uint64_t id, uint32_t ms)
+{
+	struct inode *i = inode_find(&fs->table, id);
+	const bool may_wait =
+		i && i->claimant && capability_is_held(fs, id, RIGHTS_OF_OWNERS | RIGHTS_OF_USERS);
+	const bool is_free = may_wait && inode_try_claim(&fs->table, i, ms);
+
+	(is_free ? inode_give : inode_put)(&fs->table, i);
+	return may_wait && !is_free;
 }
 
 /* --- asking --- */

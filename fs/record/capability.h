@@ -55,11 +55,14 @@ bool capability_is_held(struct fs *fs, uint64_t id, uint32_t rights);
 bool capability_may_be_held(struct fs *fs, uint64_t id, uint32_t rights);
 /* The second for this mount's session. */
 bool capability_may_be_own(struct fs *fs, uint64_t id, uint32_t rights);
+/* Whether the file stays claimed for ms, by a thread that may be waiting for another mount. */
+bool capability_holds_up_claim(struct fs *fs, uint64_t id, uint32_t ms);
 
 /* --- recalling --- */
 
 /* The kernel reports the last close of a file so much later, at most. */
 #define LOCK_LATE_MS 300u
+#define WITHHELD_MS 500u /* a request waits so long with the lock of a directory */
 
 /* What each holder is to do.  The table in capability.c says how long a silent one is awaited. */
 enum recall {
@@ -69,7 +72,7 @@ enum recall {
 	RECALL_YIELD,  /* at its first attempt, which may follow a failover */
 	RECALL_USE,    /* likewise, or within LOCK_LATE_MS */
 	RECALL_LOCKS,  /* within two seconds, or the locks count as held */
-	RECALL_LOOKUP, /* within half a second, or the lookup goes on without the holder */
+	RECALL_LOOKUP, /* within WITHHELD_MS, or the lookup goes on without the holder */
 	/* Keep them, but let this node see what it has.  The first two are only attempts. */
 	RECALL_SHOW,            /* commit or save */
 	RECALL_IDLE,            /* release if there is nothing to commit */

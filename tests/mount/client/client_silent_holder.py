@@ -1,5 +1,6 @@
 """The cases of client_silent_holder.sh: client_silent_holder.py CASE HOLDER PID OTHER"""
 import concurrent.futures
+import contextlib
 import os
 import re
 import signal
@@ -63,6 +64,45 @@ def delegations():
     calls = [(os.rename, f"{top}/moved", f"{top}/there"), (os.rmdir, f"{top}/removed")]
     have_waited = goes_on_beside(top, calls + [(os.listdir, f"{top}/watched")] * MANY)
     assert sorted(os.listdir(top)) == ["idle", "there", "watched"] and len(os.listdir(f"{top}/there")) == 6
+    return have_waited
+
+
+def moves():
+    """The kernel checks the permissions of a directory that changes its parent under the locks."""
+    mine, top = new_top("moved", "to")
+    burst([f"{mine}/moved"])
+    have_waited = goes_on_beside(top, [(os.rename, f"{top}/moved", f"{top}/to/there")])
+    assert len(os.listdir(f"{top}/to/there")) == 6
+    return have_waited
+
+
+def ancestors():
+    """A directory must not move below itself, so its new ancestors are read."""
+    mine, top = new_top("busy", "busy/sub", "busy/sub/a", "busy/sub/b")
+    sub = os.open(f"{top}/busy/sub", os.O_PATH)
+    burst([f"{mine}/busy"])
+    have_waited = goes_on_beside(top, [(lambda: os.rename("a", "b/a", src_dir_fd=sub, dst_dir_fd=sub),)])
+    assert os.listdir(f"{top}/busy/sub/b") == ["a"]
+    return have_waited
+
+
+def claims():
+    """One open waits for the owner.  Calls that meet its file under the parent's lock do not wait there."""
+    def later(call, *arguments):
+        time.sleep(0.3)
+        with contextlib.suppress(FileExistsError):
+            call(*arguments)
+        touch(file)
+
+    mine, top = new_top()
+    file = f"{top}/f"
+    touch(file)
+    os.link(file, f"{top}/g")
+    theirs = os.open(f"{mine}/f", os.O_WRONLY)
+    os.pwrite(theirs, b"a", 0)
+    have_waited = goes_on_beside(top, [(touch, file, os.O_TRUNC), (later, touch, file, os.O_CREAT | os.O_EXCL),
+                                       (later, os.listdir, top), (later, os.unlink, f"{top}/g")])
+    assert os.stat(file).st_nlink == 1
     return have_waited
 
 

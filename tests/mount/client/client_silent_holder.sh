@@ -18,8 +18,9 @@ leader=$(cl_leader)
 follower=$((leader % 3 + 1))
 client_start a $follower timeout=60
 client_start b $follower supervise,timeout=60
-run delegations a "$(client_field a pid)" b
-run truncations a "$(client_field a pid)" b
+for case in delegations moves ancestors claims truncations; do
+	run $case a "$(client_field a pid)" b
+done
 run owners a "$(client_field a pid)" "m$follower"
 client_field b supervisor_pid >"$T/b.pid"
 client_stop a
