@@ -22,7 +22,7 @@
 
 #define STEP_KEYS 2048u
 #define FILE_BATCH 256u
-#define CLAIM_ATTEMPTS 8u
+#define CLAIM_MS (8 * CLAIM_SOON_MS) /* for a rewrite */
 #define IDLE_MS 500u
 #define SCAN_PAUSE_MS 5u
 #define KEYS_PER_MS 10u   /* of the rest after a pass: it takes a few percent of the time */
@@ -44,11 +44,7 @@ struct findings {
 };
 
 struct compactor {
-	struct mutex mutex;
-	struct cond idle;
-	bool is_taken GUARDED_BY(mutex);
-
-	/* Only the thread that has taken it uses the rest. */
+	struct mutex mutex; /* guards the rest, for a whole step */
 	bool is_passing;
 	uint64_t passes;    /* that have begun */
 	uint64_t ended_ms;  /* the last one */
@@ -65,23 +61,6 @@ struct compactor {
 	uint64_t off;
 	struct window window;
 };
-
-static void take(struct compactor *c)
-{
-	mutex_lock(&c->mutex);
-	while (c->is_taken)
-		cond_wait(&c->idle, &c->mutex);
-	c->is_taken = true;
-	mutex_unlock(&c->mutex);
-}
-
-static void give(struct compactor *c)
-{
-	mutex_lock(&c->mutex);
-	c->is_taken = false;
-	cond_signal(&c->idle);
-	mutex_unlock(&c->mutex);
-}
 
 /* --- the files of a pass --- */
 
@@ -138,7 +117,7 @@ static enum vs_err VS_MUST_USE find_content(struct fs *fs, struct compactor *c,
 	if (!i)
 		return err;
 	if (inode_draft(i) && inode_try_claim(&fs->table, i, CLAIM_SOON_MS)) {
-		err = rewrite_content(fs, i, &c->window.content);
+		err = rewrite_content(fs, i, &(struct record_copy){0}, &c->window.content);
 		inode_unclaim(&fs->table, i);
 	} else if (inode_draft(i)) {
 		c->now.is_unfinished = true;
@@ -253,16 +232,15 @@ static bool is_worth_rewriting(struct fs *fs, struct compactor *c, struct pressu
 static enum vs_err VS_MUST_USE rewrite(struct fs *fs, struct compactor *c)
 {
 	struct inode *i;
-	bool is_claimed = false;
 	enum vs_err err = inode_get(&fs->table, c->file, &i);
 
 	if (err)
 		return err;
-	for (uint32_t n = 0; n < CLAIM_ATTEMPTS && !is_claimed; n++)
-		is_claimed = inode_try_claim(&fs->table, i, CLAIM_SOON_MS);
-	err = is_claimed ? window_rewrite(fs, i, &c->window) : VS_ERR_BUSY;
-	if (is_claimed)
+	err = VS_ERR_BUSY;
+	if (inode_try_claim(&fs->table, i, CLAIM_MS)) {
+		err = window_rewrite(fs, i, &c->window);
 		inode_unclaim(&fs->table, i);
+	}
 	inode_put(&fs->table, i);
 	if (!err)
 		c->freed_bytes += c->window.dead_bytes;
@@ -307,7 +285,8 @@ static void begin_pass(struct fs *fs, struct compactor *c)
 	c->passes++;
 	c->now = (struct findings){.dead_counter = replica_dead_counter(fs->replica)};
 	c->file = c->id_count = c->next_id = 0;
-	shared_chunks_reset(&c->tally[c->passes % 2], c->passes);
+	memset(&c->tally[c->passes % 2], 0, sizeof *c->tally);
+	c->tally[c->passes % 2].salt = c->passes;
 	c->window.known = &c->tally[(c->passes + 1) % 2];
 }
 
@@ -422,7 +401,7 @@ uint32_t compact_step(struct fs *fs)
 
 	if (!replica_may_discard(fs->replica))
 		return IDLE_MS;
-	take(c);
+	mutex_lock(&c->mutex);
 	look_at_volumes(fs, c);
 	/* A client has to ask for the free space, so an idle one does not get that far. */
 	if ((c->is_passing || c->last.is_unfinished || has_more_for_writer(fs, c) ||
@@ -433,7 +412,7 @@ uint32_t compact_step(struct fs *fs)
 
 		wait_ms = advance(fs, c, p) || p.threshold <= SHARE_IDLE ? 1 : SCAN_PAUSE_MS;
 	}
-	give(c);
+	mutex_unlock(&c->mutex);
 	return wait_ms;
 }
 
@@ -450,7 +429,7 @@ bool compact_for_writer(struct fs *fs, uint64_t free_bytes, uint64_t *first_pass
 
 	if (!replica_may_discard(fs->replica))
 		return false;
-	take(c);
+	mutex_lock(&c->mutex);
 	if (!*first_pass)
 		*first_pass = c->passes + 1;
 	/* Others may let bytes die all the time, so one whole pass that leaves none is enough. */
@@ -458,7 +437,7 @@ bool compact_for_writer(struct fs *fs, uint64_t free_bytes, uint64_t *first_pass
 			     : c->exhausted < *first_pass && is_worth_another_look(fs, c);
 	if (goes_on)
 		(void)advance(fs, c, pressure_of(c, free_bytes));
-	give(c);
+	mutex_unlock(&c->mutex);
 	return goes_on;
 }
 
@@ -475,13 +454,13 @@ enum vs_err compact_all(struct fs *fs, const struct vs_progress *progress, uint6
 			return VS_ERR_INTR;
 		if (!replica_may_discard(fs->replica) || space_for_compaction(fs, &free_bytes))
 			break;
-		take(c);
+		mutex_lock(&c->mutex);
 		first = first ? first : c->passes + 1;
 		before = c->freed_bytes;
 		(void)advance(fs, c, (struct pressure){SHARE_MIN, true});
 		*freed_bytes += c->freed_bytes - before;
 		is_done = c->exhausted >= first || c->passes >= first + PASSES_MAX;
-		give(c);
+		mutex_unlock(&c->mutex);
 	}
 	return VS_OK;
 }
@@ -493,7 +472,6 @@ enum vs_err compactor_new(struct fs *fs)
 	if (!c)
 		return VS_ERR_NOMEM;
 	mutex_init(&c->mutex);
-	cond_init(&c->idle);
 	c->last.is_unfinished = true;
 	c->ended_ms = fs_now_ms(fs);
 	return VS_OK;
@@ -503,7 +481,6 @@ void compactor_free(struct fs *fs)
 {
 	if (!fs->compactor)
 		return;
-	cond_fini(&fs->compactor->idle);
 	mutex_fini(&fs->compactor->mutex);
 	free(fs->compactor);
 }

@@ -46,6 +46,23 @@ enum vs_err VS_MUST_USE draft_resize(struct fs *fs, struct inode *i, struct draf
 enum vs_err VS_MUST_USE draft_hole(struct fs *fs, struct inode *i, struct draft *d,
 				   struct vfs_call *c, uint64_t start, uint64_t end);
 
+/* --- space that fallocate keeps (reserve.c) --- */
+
+/*
+ * All blocks with bytes of [from, to) may be written on a full disk from now on
+ * (keep), or those that lie in it are not kept any more.  VS_ERR_NOSPC.
+ */
+enum vs_err VS_MUST_USE reserve_change(struct fs *fs, struct inode *i, struct vfs_call *c,
+				       uint64_t from, uint64_t to, bool keep);
+/* Whether the bytes replace others, or space is kept for them. */
+bool reserve_covers(struct fs *fs, struct inode *i, const struct draft *d, uint64_t off,
+		    size_t len);
+/* Whether the volume has room for the blocks that this write adds to the file.  VS_ERR_DQUOT. */
+enum vs_err VS_MUST_USE reserve_check_quota(struct fs *fs, struct inode *i, const struct draft *d,
+					    uint64_t off, size_t len);
+
+/* --- attributes and commits --- */
+
 /* The attributes that the draft, if there is one, gives the object (stat.c). */
 enum vs_err VS_MUST_USE draft_stat(struct fs *fs, struct inode *i, struct vfs_attr *out);
 

@@ -33,7 +33,6 @@ static bool may_admit_more(const struct object *was, const struct object *o, boo
 enum vs_err former_access_txn_change(struct fs *fs, struct txn *t, const struct inode *i,
 				     const struct object *was, struct object *o, bool changes_acl)
 {
-	const struct draft *d = inode_draft(i);
 	uint8_t value[VALUE_LEN] = {VERSION};
 	uint64_t rival;
 	enum vs_err err;
@@ -43,7 +42,7 @@ enum vs_err former_access_txn_change(struct fs *fs, struct txn *t, const struct 
 	err = capability_find_owner(fs, i->id, was, RIGHT_REPLACE, &rival);
 	if (err)
 		return err;
-	if (!rival && (!d || !d->changed))
+	if (!rival && !data_has_changes(i))
 		return record_txn_drop_xattr(fs, t, i->id, was, VFS_XATTR_FORMER);
 	if (!may_admit_more(was, o, changes_acl))
 		return VS_OK;

@@ -1,7 +1,5 @@
 #include "fs/draft/metadata.h"
 
-#include "fs/api/files.h"
-
 #include <strings.h>
 
 #define DROP_BYTES (64u << 10) /* of a transaction, which has to fit the smallest segment */
@@ -133,16 +131,6 @@ enum vs_err metadata_txn_store(struct fs *fs, struct txn *t, const struct inode 
 	return txn_drop(fs, t, i->id);
 }
 
-void metadata_keep(struct inode *i)
-{
-	const struct draft *d = inode_draft(i);
-
-	if (d && d->changed)
-		return;
-	i->old_metadata = false;
-	i->only_reserved = true;
-}
-
 /* *is_partial: more is left for another transaction. */
 static enum vs_err VS_MUST_USE txn_purge(struct fs *fs, struct txn *t, uint64_t id,
 					 bool *is_partial)
@@ -166,10 +154,8 @@ static enum vs_err VS_MUST_USE txn_purge(struct fs *fs, struct txn *t, uint64_t 
 
 bool metadata_needs_commit(const struct inode *i, struct bytes name)
 {
-	const struct draft *d = inode_draft(i);
-
 	/* A new file has no earlier version that the attribute could be taken for. */
-	return belongs_to_version(name) && d && d->changed && !i->only_reserved &&
+	return belongs_to_version(name) && data_has_changes(i) && !i->only_reserved &&
 	       (!name_is_pending(i) || i->old_metadata);
 }
 

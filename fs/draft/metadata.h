@@ -32,8 +32,6 @@ enum vs_err VS_MUST_USE metadata_check_current(struct keyspace *keys, uint64_t i
 /* Add the removal to a transaction that stores the draft of i, if that makes a new version. */
 enum vs_err VS_MUST_USE metadata_txn_store(struct fs *fs, struct txn *t, const struct inode *i,
 					   const struct object *o);
-/* Call before a change of the draft that leaves the content as it is. */
-void metadata_keep(struct inode *i);
 /*
  * Whether the draft has to be committed before this attribute is set: one that belongs to a version
  * describes the content that the caller sees.  That commit ends i->old_metadata.

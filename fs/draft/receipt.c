@@ -20,7 +20,7 @@ static uint64_t add_key(struct fs *fs, size_t n, uint64_t file)
 	update_begin(&u, fs, NULL, NULL);
 	do {
 		u.txn.use_reserve = true;
-		hold_txn_add(fs, &u.txn, KEY_PENDING_CONTENT, id, file, false);
+		hold_txn_add(fs, &u.txn, KEY_PENDING_CONTENT, id, file, 0);
 	} while (update_again(&u, &err));
 	return err ? 0 : id;
 }

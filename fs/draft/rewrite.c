@@ -7,6 +7,39 @@
 
 /* --- surveying --- */
 
+static uint64_t hash_of(const struct shared_chunks *s, struct chunk_id id)
+{
+	const uint64_t words[] = {s->salt, id.index, id.data_off};
+
+	return checksum_xxh3(words, sizeof words);
+}
+
+/* The sum of the lengths of all its extents; 0: not known. */
+static uint64_t shared_chunks_used(const struct shared_chunks *s, struct chunk_id id)
+{
+	const struct shared_chunk *slot = &s->slot[hash_of(s, id) % SHARED_CHUNKS_SLOTS];
+
+	return chunk_id_cmp(slot->id, id) || slot->unseen ? 0 : slot->used_bytes;
+}
+
+/* Add some extents of a chunk, and the sum of their lengths.  Returns shared_chunks_used. */
+static uint64_t shared_chunks_add(struct shared_chunks *s, const struct chunk_status *chunk,
+				  uint32_t extents, uint64_t bytes)
+{
+	const uint64_t hash = hash_of(s, chunk->id);
+	struct shared_chunk *slot = &s->slot[hash % SHARED_CHUNKS_SLOTS];
+
+	if (chunk_id_cmp(slot->id, chunk->id)) {
+		/* The lowest hash wins, so the winner has had the slot since it was first seen. */
+		if (slot->id.index && hash_of(s, slot->id) < hash)
+			return 0;
+		*slot = (struct shared_chunk){.id = chunk->id, .unseen = chunk->refs};
+	}
+	slot->unseen -= extents < slot->unseen ? extents : slot->unseen;
+	slot->used_bytes += bytes;
+	return slot->unseen ? 0 : slot->used_bytes;
+}
+
 static uint64_t length_of(const struct object_extent *e)
 {
 	return e->end - e->start;
@@ -145,11 +178,12 @@ bool rewrite_suits(const struct fs *fs, const struct object *o, bool is_written_
 	return is_written_here || (o->nlink && !o->saver);
 }
 
-static enum vs_err VS_MUST_USE find_content(struct fs *fs, struct inode *i, struct object_raw *raw,
-					    struct object *o, uint64_t *content)
+enum vs_err rewrite_content(struct fs *fs, struct inode *i, struct record_copy *r,
+			    uint64_t *content)
 {
 	const struct draft *d = inode_draft(i);
-	const enum vs_err err = record_get(fs, i->id, raw, o);
+	const struct object *o = &r->o;
+	const enum vs_err err = record_load(fs, i, r);
 
 	if (err)
 		return err;
@@ -158,14 +192,6 @@ static enum vs_err VS_MUST_USE find_content(struct fs *fs, struct inode *i, stru
 		return VS_ERR_END;
 	*content = draft_content(d, o);
 	return *content ? VS_OK : VS_ERR_END;
-}
-
-enum vs_err rewrite_content(struct fs *fs, struct inode *i, uint64_t *content)
-{
-	struct object_raw raw;
-	struct object o;
-
-	return find_content(fs, i, &raw, &o, content);
 }
 
 /* Propose t, which moves extents.  On success, raw and o are the record as it is then. */
@@ -210,11 +236,10 @@ static uint32_t buffer_len(const struct fs *fs, const struct window *w)
 
 enum vs_err window_rewrite(struct fs *fs, struct inode *i, struct window *w)
 {
-	struct object_raw raw;
-	struct object o;
+	struct record_copy r = {0};
 	uint8_t *buf;
 	uint32_t len;
-	enum vs_err err = find_content(fs, i, &raw, &o, &w->content);
+	enum vs_err err = rewrite_content(fs, i, &r, &w->content);
 
 	if (!err)
 		err = object_snapshot_index(fs->keys, w->content, &w->snapshot_index);
@@ -232,7 +257,7 @@ enum vs_err window_rewrite(struct fs *fs, struct inode *i, struct window *w)
 		err = object_txn_move_extents(fs->keys, &t, w->content, w->extent + done,
 					      w->count - done, buf, len, &moved);
 		if (!err)
-			err = propose(fs, i, &t, !w->volume, &raw, &o);
+			err = propose(fs, i, &t, !w->volume, &r.raw, &r.o);
 		txn_fini(&t);
 	}
 	free(buf);

@@ -14,10 +14,26 @@
 #ifndef VS_FS_REWRITE_H
 #define VS_FS_REWRITE_H
 
+#include "engine/store/chunk_status.h"
 #include "fs/draft/data.h"
-#include "fs/state/shared_chunks.h"
 
 #define WINDOW_EXTENTS 1024u /* the largest chunk in single blocks; a window ends after so many */
+#define SHARED_CHUNKS_SLOTS 8192u
+
+/*
+ * How much of a chunk is in use, if several files or windows refer to it.  No key leads from a
+ * chunk to its extents.  So a pass over all files adds them up here, and the sum is known once as
+ * many have been seen as the chunk has references.  Where chunks compete for a slot, the salt
+ * decides, so that each gets its turn in some pass.
+ */
+struct shared_chunks {
+	uint64_t salt;
+	struct shared_chunk {
+		struct chunk_id id; /* index 0: the slot is free */
+		uint32_t unseen;    /* references */
+		uint64_t used_bytes;
+	} slot[SHARED_CHUNKS_SLOTS];
+};
 
 struct window {
 	/* What to look at. */
@@ -52,7 +68,8 @@ struct window {
 enum vs_err VS_MUST_USE window_survey(struct fs *fs, struct window *w, uint64_t off,
 				      struct shared_chunks *tally);
 /* The content of the claimed file that this mount may rewrite.  VS_ERR_END: there is none. */
-enum vs_err VS_MUST_USE rewrite_content(struct fs *fs, struct inode *i, uint64_t *content);
+enum vs_err VS_MUST_USE rewrite_content(struct fs *fs, struct inode *i, struct record_copy *r,
+					uint64_t *content);
 /*
  * Survey the window again, and store its movable extents.  The file is claimed.  It may use the
  * room for compaction.  VS_ERR_COND, _CHANGED, _STALE: another mount has changed the file.

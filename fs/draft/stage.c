@@ -49,7 +49,7 @@ static enum vs_err VS_MUST_USE propose(struct fs *fs, uint64_t file, uint64_t co
 
 	txn_init(&t);
 	t.data = bytes_of(r->p, r->len);
-	hold_txn_add(fs, &t, KEY_PENDING_CONTENT, content, file, false);
+	hold_txn_add(fs, &t, KEY_PENDING_CONTENT, content, file, 0);
 	txn_chunk(&t, 0, r->len, 1);
 	object_txn_put_extent(&t, content, &e);
 	err = replica_propose(fs->replica, &t, &result);

@@ -1,6 +1,6 @@
 /* stat: the attributes of an object, with what is not committed yet. */
+#include "engine/object/object_reserve.h"
 #include "fs/draft/draft.h"
-#include "fs/draft/reserve.h"
 #include "fs/record/hold.h"
 #include "fs/record/owner.h"
 #include "fs/record/unreported.h"
@@ -9,8 +9,6 @@
 static void overlay(struct fs *fs, const struct draft *d, const struct object *o,
 		    struct vfs_attr *out)
 {
-	uint64_t base = draft_is_separate(d) ? d->alloc_bytes : o->alloc_bytes;
-
 	out->size = d->size;
 	if (draft_is_separate(d))
 		out->content = 0;
@@ -27,7 +25,7 @@ static void overlay(struct fs *fs, const struct draft *d, const struct object *o
 
 		for (uint32_t n = 0; n < d->buf.count; n++)
 			dirty += d->buf.v[n].len;
-		out->blocks = (base + dirty + 511) / 512;
+		out->blocks = (o->alloc_bytes + dirty + 511) / 512;
 	}
 	out->volatile_ |= d->changed;
 }
@@ -45,6 +43,7 @@ static void add_inode_state(struct inode *i, struct vfs_attr *out)
 static enum vs_err VS_MUST_USE read_attr(struct fs *fs, uint64_t id, const struct draft *d,
 					 struct vfs_attr *out)
 {
+	struct reserve r;
 	struct object o;
 	enum vs_err err = d ? record_get(fs, id, NULL, &o) : hold_get_version(fs, id, 0, NULL, &o);
 
@@ -52,10 +51,14 @@ static enum vs_err VS_MUST_USE read_attr(struct fs *fs, uint64_t id, const struc
 		return err;
 	record_attr(&o, id, out);
 	out->volatile_ |= owner_is_possible(fs, &o);
+	if (draft_is_separate(d))
+		o.alloc_bytes = d->alloc_bytes;
 	if (d)
 		overlay(fs, d, &o, out);
 	out->volatile_ |= unreported_has_updates(fs, id);
-	reserve_attr(fs, id, &o, draft_is_separate(d) ? d->alloc_bytes : o.alloc_bytes, out);
+	if ((o.flags & OBJECT_RESERVED) && !object_reserve_get(fs->keys, id, &r) &&
+	    out->blocks < (o.alloc_bytes + r.held) / 512)
+		out->blocks = (o.alloc_bytes + r.held) / 512;
 	return VS_OK;
 }
 

@@ -70,16 +70,12 @@ static inline bool dir_keeps_replaced(const struct fs *fs)
 
 /*
  * Adds the loss of the name of o in dir; the record goes when it was the last, nobody
- * has it open and it need not be kept until the kernel forgets it.
+ * has it open and it need not be kept until the kernel forgets it.  A directory goes, if it is
+ * empty.
  */
 enum vs_err VS_MUST_USE dir_txn_drop_name(struct fs *fs, struct txn *t, uint64_t dir,
 					  struct inode *i, const struct object_raw *raw,
 					  struct object *o, int64_t now, bool keep);
-/*
- * Directory o was removed; i is claimed.  Somebody may have it open or work in it:
- * its attributes stay until the kernel forgets it.
- */
-void dir_removed(struct fs *fs, struct inode *i, const struct object *o);
 /* After the transaction of dir_txn_drop_name succeeded. */
 void dir_name_dropped(struct fs *fs, struct inode *i, const struct object *o, bool keep);
 /* Nothing uses the nameless object any more: release it, and return to NAME_LINKED. */

@@ -1,4 +1,5 @@
 /* remove: unlink and rmdir, and what becomes of an object that loses a name. */
+#include "engine/object/object_removed.h"
 #include "engine/object/object_versions.h"
 #include "fs/ops/ops.h"
 #include "fs/record/aside.h"
@@ -23,7 +24,13 @@ enum vs_err dir_txn_drop_name(struct fs *fs, struct txn *t, uint64_t dir, struct
 			      bool keep)
 {
 	enum vs_err err = o->flags & OBJECT_PROTECTED ? VS_ERR_PERM : VS_OK;
+	struct key entries;
 
+	if (!err && S_ISDIR(o->mode)) {
+		key_u64(&entries, KEY_ENTRY, i->id);
+		txn_if_empty(t, &entries);
+		return object_txn_delete(fs->keys, t, i->id, raw, o);
+	}
 	/* A mapping may have begun since files_prepare_removal, or its mount may be silent. */
 	if (!err && (o->flags & OBJECT_SUPERSEDED))
 		err = guard_txn_unmapped(fs, t, i);
@@ -40,7 +47,8 @@ enum vs_err dir_txn_drop_name(struct fs *fs, struct txn *t, uint64_t dir, struct
 	o->ctime_ns = now;
 	record_txn_put(t, i->id, o, raw);
 	if (!o->nlink)
-		hold_txn_add_removed(fs, t, i->id, i->opens > 0);
+		hold_txn_add(fs, t, KEY_UNLINKED, i->id, i->id,
+			     hold_end_of_grace(fs) | (i->opens ? OBJECT_HOLD_WAS_OPEN : 0));
 	return VS_OK;
 }
 
@@ -57,6 +65,17 @@ static void discard(struct fs *fs, struct inode *i, uint64_t stored_bytes)
 
 void dir_name_dropped(struct fs *fs, struct inode *i, const struct object *o, bool keep)
 {
+	/* Somebody may have it open or work in it, so its attributes stay. */
+	if (S_ISDIR(o->mode)) {
+		struct object last = *o;
+
+		discard(fs, i, 0);
+		last.nlink = last.entries = 0;
+		last.ctime_ns = fs_now(fs);
+		last.tail = bytes_of(NULL, 0);
+		name_keep_ghost(&fs->table, i, &last);
+		return;
+	}
 	/* Under its other name, it still waits for the creator's commit. */
 	if (o->nlink && object_is_unfilled(o))
 		return;
@@ -67,17 +86,6 @@ void dir_name_dropped(struct fs *fs, struct inode *i, const struct object *o, bo
 		name_move(&fs->table, i, keep ? NAME_KEPT : NAME_UNLINKED);
 	else
 		discard(fs, i, o->alloc_bytes);
-}
-
-void dir_removed(struct fs *fs, struct inode *i, const struct object *o)
-{
-	struct object last = *o;
-
-	discard(fs, i, 0);
-	last.nlink = last.entries = 0;
-	last.ctime_ns = fs_now(fs);
-	last.tail = bytes_of(NULL, 0);
-	name_keep_ghost(&fs->table, i, &last);
 }
 
 /* After a failure here, the sweep or the end of the session deletes it. */
@@ -124,35 +132,26 @@ static enum vs_err VS_MUST_USE load(struct fs *fs, struct removal *r, bool is_di
 	return is_dir ? VS_ERR_NOTDIR : VS_ERR_ISDIR;
 }
 
-static enum vs_err VS_MUST_USE txn_unlink(struct fs *fs, struct txn *t, struct removal *r)
+static enum vs_err VS_MUST_USE txn_remove(struct fs *fs, struct removal *r,
+					  struct vfs_condition condition)
 {
-	int64_t now = fs_now(fs);
-	enum vs_err err;
+	const bool is_dir = S_ISDIR(r->o.mode);
+	const int64_t now = fs_now(fs);
+	struct txn *t = &r->u.txn;
+	enum vs_err err = dir_check_condition(fs, condition, r->u.inode, &r->o);
 
-	object_txn_unlink(t, r->dir, r->name, &r->e, now);
-	err = dir_txn_change(fs, t, r->dir, DIR_REMOVE, now);
-	return err ? err : dir_txn_drop_name(fs, t, r->dir, r->u.inode, &r->raw, &r->o, now, false);
-}
-
-static enum vs_err VS_MUST_USE txn_rmdir(struct fs *fs, struct txn *t, struct removal *r)
-{
-	struct key k;
-	enum vs_err err = r->o.flags & OBJECT_PROTECTED
-				  ? VS_ERR_PERM
-				  : dir_txn_change(fs, t, r->dir, DIR_REMOVE, fs_now(fs));
-
-	if (!err)
-		err = dir_check_no_volume(fs, r->dir, r->e.object);
-	if (!err)
+	if (err)
+		return err;
+	err = r->o.flags & OBJECT_PROTECTED ? VS_ERR_PERM
+					    : dir_txn_change(fs, t, r->dir, DIR_REMOVE, now);
+	if (!err && is_dir && !(err = dir_check_no_volume(fs, r->dir, r->e.object)))
 		err = object_txn_if_no_versions(fs->keys, t, r->e.object, &r->o);
-	if (!err && r->o.entries)
-		err = VS_ERR_NOTEMPTY;
-	err = dir_confirm_refusal(fs, r->dir, r->name, &r->e, err);
-	key_u64(&k, KEY_ENTRY, r->e.object);
-	txn_if_empty(t, &k);
-	object_txn_unlink(t, r->dir, r->name, &r->e, fs_now(fs));
-	record_txn_nlink(t, r->dir, -1);
-	return err ? err : object_txn_delete(fs->keys, t, r->e.object, &r->raw, &r->o);
+	if (err || (is_dir && r->o.entries))
+		return dir_confirm_refusal(fs, r->dir, r->name, &r->e, err ? err : VS_ERR_NOTEMPTY);
+	dir_supersede(condition, &r->o);
+	object_txn_unlink(t, r->dir, r->name, &r->e, now);
+	record_txn_nlink(t, r->dir, is_dir ? -1 : 0);
+	return dir_txn_drop_name(fs, t, r->dir, r->u.inode, &r->raw, &r->o, now, false);
 }
 
 enum vs_err vfs_remove_if(struct fs *fs, struct vfs_call *c, uint64_t dir, struct bytes name,
@@ -168,19 +167,14 @@ enum vs_err vfs_remove_if(struct fs *fs, struct vfs_call *c, uint64_t dir, struc
 	do {
 		err = load(fs, &r, is_dir);
 		if (!err)
-			err = dir_check_condition(fs, condition, r.u.inode, &r.o);
-		dir_supersede(condition, &r.o);
-		if (!err)
-			err = (is_dir ? txn_rmdir : txn_unlink)(fs, &r.u.txn, &r);
+			err = txn_remove(fs, &r, condition);
 		err = dir_txn_require_path(fs, &r.u.txn, condition, dir, err);
 	} while (update_again(&r.u, &err));
-	if (!err && is_dir)
-		dir_removed(fs, r.u.inode, &r.o);
-	else if (!err)
+	if (!err) {
 		dir_name_dropped(fs, r.u.inode, &r.o, false);
-	inode_give(&fs->table, r.u.inode);
-	if (!err)
 		*removed = r.e.object;
+	}
+	inode_give(&fs->table, r.u.inode);
 	return err;
 }
 
@@ -193,12 +187,10 @@ static bool txn_one_of_many(struct fs *fs, struct txn *t, const struct vfs_remov
 	bool fits;
 
 	if (record_lookup(fs, r.dir, r.name, &r.e) || r.e.object != i->id ||
-	    record_get(fs, i->id, &r.raw, &r.o) || S_ISDIR(r.o.mode) != what->is_dir ||
-	    dir_check_condition(fs, what->condition, i, &r.o))
+	    record_get(fs, i->id, &r.raw, &r.o) || S_ISDIR(r.o.mode) != what->is_dir)
 		return false;
-	dir_supersede(what->condition, &r.o);
 	txn_init(&r.u.txn);
-	fits = !(what->is_dir ? txn_rmdir : txn_unlink)(fs, &r.u.txn, &r) &&
+	fits = !txn_remove(fs, &r, what->condition) &&
 	       !dir_txn_require_path(fs, &r.u.txn, what->condition, r.dir, VS_OK) && !r.u.txn.bad &&
 	       t->changes + r.u.txn.changes <= most / 2 &&
 	       t->items + r.u.txn.items <= 2 * most; /* conditions need pages too */
@@ -235,11 +227,7 @@ enum vs_err files_remove_many(struct fs *fs, const struct files_user *user,
 	} while (update_again(&u, &err));
 	for (uint32_t n = 0; n < count; n++) {
 		names[n]->done &= !err;
-		if (!inodes[n])
-			continue;
-		if (names[n]->done && names[n]->is_dir)
-			dir_removed(fs, inodes[n], &records[n]);
-		else if (names[n]->done)
+		if (names[n]->done)
 			dir_name_dropped(fs, inodes[n], &records[n], false);
 		inode_give(&fs->table, inodes[n]);
 	}

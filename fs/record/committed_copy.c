@@ -1,8 +1,8 @@
 /* committed_copy: copies a committed version to /.recovered.  The copy shares its chunks. */
-#include "engine/object/object_owner.h"
 #include "engine/store/volume_record.h"
 #include "fs/record/aside.h"
 #include "fs/record/hold.h"
+#include "fs/record/owner.h"
 #include "fs/record/record_int.h"
 
 #define BATCH_EXTENTS 256u
@@ -19,19 +19,9 @@ struct copy {
 /* Identifies the bytes of a file. */
 static uint64_t version_of(const struct object *o)
 {
-	const uint64_t fields[] = {o->content, o->size,
-				   (uint64_t)(object_date(o).time_ns / OBJECT_DATE_TICK_NS)};
+	const uint64_t fields[] = {o->content, o->size, owner_date_of(o)};
 
 	return checksum_xxh3(fields, sizeof fields);
-}
-
-static void txn_share(struct txn *t, uint64_t content, const struct object_extent *e)
-{
-	struct key k;
-
-	object_txn_put_extent(t, content, e);
-	key_chunk(&k, e->index, e->data_off);
-	txn_ref(t, &k, 1);
 }
 
 /* VS_ERR_CHANGED: the file has, so its extents may have been removed while they were read. */
@@ -50,20 +40,17 @@ static enum vs_err VS_MUST_USE txn_extents(struct fs *fs, struct txn *t, struct 
 	if (err || version_of(&now) != c->version)
 		return err && err != VS_ERR_NOENT ? err : VS_ERR_CHANGED;
 	for (uint32_t n = 0; n < count; n++) {
-		txn_share(t, c->to, &e[n]);
+		struct key k;
+
+		object_txn_put_extent(t, c->to, &e[n]);
+		key_chunk(&k, e[n].index, e[n].data_off);
+		txn_ref(t, &k, 1);
 		c->next = e[n].end;
 	}
-	return VS_OK;
-}
-
-/* Until the copy has its name, a hold lets the sweep remove it.  VS_ERR_NOENT: it has. */
-static enum vs_err VS_MUST_USE txn_batch(struct fs *fs, struct txn *t, struct copy *c)
-{
-	const enum vs_err err = txn_extents(fs, t, c);
-
-	if (err || c->done)
-		return err ? err : hold_txn_require(fs, t, KEY_PENDING_CONTENT, c->to);
-	hold_txn_add(fs, t, KEY_PENDING_CONTENT, c->to, c->file, false);
+	/* Until the copy has its name, a hold lets the sweep remove it.  VS_ERR_NOENT: it has. */
+	if (c->done)
+		return hold_txn_require(fs, t, KEY_PENDING_CONTENT, c->to);
+	hold_txn_add(fs, t, KEY_PENDING_CONTENT, c->to, c->file, 0);
 	t->use_reserve = !c->has_more; /* a large copy would leave none for deletions */
 	return VS_OK;
 }
@@ -77,7 +64,7 @@ static enum vs_err VS_MUST_USE copy_extents(struct fs *fs, struct copy *c)
 
 		update_begin(&u, fs, NULL, NULL);
 		do
-			err = txn_batch(fs, &u.txn, c);
+			err = txn_extents(fs, &u.txn, c);
 		while (update_again(&u, &err));
 	}
 	return err;

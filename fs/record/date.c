@@ -1,7 +1,5 @@
 #include "fs/record/date.h"
 
-#include "fs/api/files.h"
-
 #define AHEAD_NS INT64_C(1000000000) /* clocks that are right differ by less */
 #define NEW_NS INT64_C(1000000000)
 #define HEAD_LEN 8u
@@ -67,15 +65,6 @@ static enum vs_err VS_MUST_USE txn_link(struct fs *fs, struct txn *t, uint64_t i
 	return object_txn_xattr(fs->keys, t, id, bytes_text(OBJECT_XATTR_LINKS), bytes_of(b, len));
 }
 
-static enum vs_err VS_MUST_USE txn_only_name(struct fs *fs, struct txn *t, uint64_t id)
-{
-	uint8_t head[HEAD_LEN];
-
-	put_le64(head, keyspace_date_ns(fs->keys));
-	return object_txn_xattr(fs->keys, t, id, bytes_text(OBJECT_XATTR_LINKS),
-				bytes_of(head, sizeof head));
-}
-
 static void txn_count_move(struct fs *fs, struct txn *t, uint64_t dir, const struct object *o)
 {
 	const bool has_moved = S_ISDIR(o->mode) ? o->rdev : o->flags & OBJECT_MOVED;
@@ -89,13 +78,19 @@ static void txn_count_move(struct fs *fs, struct txn *t, uint64_t dir, const str
 enum vs_err date_txn_name(struct fs *fs, struct txn *t, uint64_t dir, struct bytes name,
 			  uint64_t id, struct object *o)
 {
+	uint8_t head[HEAD_LEN];
+
 	txn_count_move(fs, t, dir, o);
 	if (S_ISDIR(o->mode))
 		o->rdev = keyspace_date_ns(fs->keys);
 	if (!S_ISREG(o->mode))
 		return VS_OK;
 	o->flags |= OBJECT_MOVED | OBJECT_HAS_XATTR;
-	return o->nlink <= 1 ? txn_only_name(fs, t, id) : txn_link(fs, t, id, hash_name(dir, name));
+	if (o->nlink > 1)
+		return txn_link(fs, t, id, hash_name(dir, name));
+	put_le64(head, keyspace_date_ns(fs->keys));
+	return object_txn_xattr(fs->keys, t, id, bytes_text(OBJECT_XATTR_LINKS),
+				bytes_of(head, sizeof head));
 }
 
 enum vs_err files_date_of_name(struct fs *fs, uint64_t dir, struct bytes name, uint64_t id,

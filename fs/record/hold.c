@@ -22,7 +22,7 @@ enum vs_err hold_txn_require(struct fs *fs, struct txn *t, enum key_kind kind, u
 	return err;
 }
 
-void hold_txn_put(struct fs *fs, struct txn *t, enum key_kind kind, uint64_t id, uint64_t file,
+void hold_txn_add(struct fs *fs, struct txn *t, enum key_kind kind, uint64_t id, uint64_t file,
 		  uint64_t number)
 {
 	uint8_t v[KEY_HOLD_LEN];
@@ -34,23 +34,11 @@ void hold_txn_put(struct fs *fs, struct txn *t, enum key_kind kind, uint64_t id,
 	txn_put(t, &k, bytes_of(v, sizeof v));
 }
 
-static uint64_t end_of_grace(struct fs *fs)
+uint64_t hold_end_of_grace(struct fs *fs)
 {
 	const int64_t ns = replica_grace_ns(fs->replica) + fs->grace_ms * INT64_C(1000000);
 
 	return (uint64_t)ns & ~(uint64_t)OBJECT_HOLD_WAS_OPEN;
-}
-
-void hold_txn_add(struct fs *fs, struct txn *t, enum key_kind kind, uint64_t id, uint64_t file,
-		  bool grace)
-{
-	hold_txn_put(fs, t, kind, id, file, grace ? end_of_grace(fs) : 0);
-}
-
-void hold_txn_add_removed(struct fs *fs, struct txn *t, uint64_t id, bool is_open)
-{
-	hold_txn_put(fs, t, KEY_UNLINKED, id, id,
-		     end_of_grace(fs) | (is_open ? OBJECT_HOLD_WAS_OPEN : 0));
 }
 
 void hold_txn_remove(struct fs *fs, struct txn *t, enum key_kind kind, uint64_t id)
@@ -95,7 +83,7 @@ void hold_txn_version(struct fs *fs, struct txn *t, uint64_t id, const struct ob
 	old.flags &= OBJECT_INLINE;
 	old.nlink = old.session = old.parent = old.saver = 0;
 	object_txn_put(t, o->content, &old, NULL);
-	hold_txn_add(fs, t, KEY_UNLINKED, o->content, id, true);
+	hold_txn_add(fs, t, KEY_UNLINKED, o->content, id, hold_end_of_grace(fs));
 }
 
 /* Change the record of file id to what readers see: the saved version, if there is one. */

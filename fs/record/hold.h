@@ -25,15 +25,11 @@ enum vs_err VS_MUST_USE hold_find(struct fs *fs, struct key *k, enum key_kind ki
 /* Add the condition that it is.  VS_ERR_NOENT: it is not. */
 enum vs_err VS_MUST_USE hold_txn_require(struct fs *fs, struct txn *t, enum key_kind kind,
 					 uint64_t id);
-/* Add a hold with this value. */
-void hold_txn_put(struct fs *fs, struct txn *t, enum key_kind kind, uint64_t id, uint64_t file,
-		  uint64_t number);
-/* Add a hold of id, which lasts while the inode of `file` needs it, and with `grace` that period.
- */
+/* Add a hold of id, which lasts while the inode of `file` needs it.  number: as above, or 0. */
 void hold_txn_add(struct fs *fs, struct txn *t, enum key_kind kind, uint64_t id, uint64_t file,
-		  bool grace);
-/* The same, with the grace period, for a file that loses its last name. */
-void hold_txn_add_removed(struct fs *fs, struct txn *t, uint64_t id, bool is_open);
+		  uint64_t number);
+/* The number of a 'U' key that also lasts for the grace period. */
+uint64_t hold_end_of_grace(struct fs *fs);
 /* Add the removal of a hold whose object or content gets a name. */
 void hold_txn_remove(struct fs *fs, struct txn *t, enum key_kind kind, uint64_t id);
 /* Add what is to be done now that nothing in memory needs the hold. */

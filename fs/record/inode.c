@@ -1,4 +1,3 @@
-
 #include "fs/record/inode.h"
 
 #include "fs/coherence/adopt.h"
@@ -33,14 +32,14 @@ void inode_table_fini(struct inode_table *t)
 	mutex_fini(&t->dirty_lock);
 }
 
-enum vs_err inode_get(struct inode_table *t, uint64_t id, struct inode **out)
+static struct inode *reference(struct inode_table *t, uint64_t id, bool creates)
 {
 	uint32_t s = stripe_of(id);
 	struct inode *i;
 
 	mutex_lock(&t->stripe[s].lock);
 	i = hash_find(&t->stripe[s].by_id, id);
-	if (!i && (i = calloc(1, sizeof *i))) {
+	if (!i && creates && (i = calloc(1, sizeof *i))) {
 		i->id = id;
 		hash_add(&t->stripe[s].by_id, &i->link, id);
 		LIST_INSERT_HEAD(&t->stripe[s].all, i, sibling);
@@ -49,21 +48,18 @@ enum vs_err inode_get(struct inode_table *t, uint64_t id, struct inode **out)
 	if (i)
 		i->refs++;
 	mutex_unlock(&t->stripe[s].lock);
-	*out = i;
-	return i ? VS_OK : VS_ERR_NOMEM;
+	return i;
+}
+
+enum vs_err inode_get(struct inode_table *t, uint64_t id, struct inode **out)
+{
+	*out = reference(t, id, true);
+	return *out ? VS_OK : VS_ERR_NOMEM;
 }
 
 struct inode *inode_find(struct inode_table *t, uint64_t id)
 {
-	uint32_t s = stripe_of(id);
-	struct inode *i;
-
-	mutex_lock(&t->stripe[s].lock);
-	i = hash_find(&t->stripe[s].by_id, id);
-	if (i)
-		i->refs++;
-	mutex_unlock(&t->stripe[s].lock);
-	return i;
+	return reference(t, id, false);
 }
 
 void inode_put(struct inode_table *t, struct inode *i)

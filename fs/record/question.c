@@ -59,19 +59,6 @@ static bool decode(struct bytes b, struct question *out)
 	return true;
 }
 
-/* It needs the mutex.  False: the queue is full. */
-static bool enqueue(struct fs *fs, const struct question *q)
-{
-	struct coherence *co = fs->coherence;
-
-	if (co->handover_count == HANDOVERS_MAX)
-		return false;
-	co->handover[co->handover_count] = *q;
-	co->handover[co->handover_count++].queued_ns = clock_mono_ns();
-	worker_wake(&fs->handover);
-	return true;
-}
-
 static enum queue_answer answer_from_queue(struct fs *fs, const struct question *q)
 {
 	struct coherence *co = fs->coherence;
@@ -83,8 +70,11 @@ static enum queue_answer answer_from_queue(struct fs *fs, const struct question 
 		for (uint32_t n = 0; n < co->handover_count; n++)
 			busy |= co->handover[n].id == q->id &&
 				(!q->owner || co->handover[n].kind == q->owner);
-	} else {
-		busy = enqueue(fs, q);
+	} else if (co->handover_count < HANDOVERS_MAX) {
+		co->handover[co->handover_count] = *q;
+		co->handover[co->handover_count++].queued_ns = clock_mono_ns();
+		worker_wake(&fs->handover);
+		busy = true;
 	}
 	mutex_unlock(&co->mutex);
 	if (!busy)

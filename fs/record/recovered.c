@@ -26,6 +26,10 @@ struct victim {
 
 /* One pass over /.recovered, from its oldest entry on. */
 struct pass {
+	struct fs *fs;
+	bool (*run)(struct pass *p); /* in one volume.  True: the job is done */
+	int64_t amount;              /* of bytes or objects that are left */
+	bool is_done;
 	uint64_t root; /* /.recovered, or that of a volume */
 	bool for_space;
 	bool for_quota;      /* with for_space: what a snapshot keeps is gained, too */
@@ -113,7 +117,7 @@ static enum vs_err VS_MUST_USE delete_entry(struct fs *fs, struct victim *v, boo
 		record_txn_put(&t, v->e.object, &v->o, &v->raw);
 	}
 	if (hold)
-		hold_txn_add(fs, &t, KEY_UNLINKED, v->e.object, v->e.object, true);
+		hold_txn_add(fs, &t, KEY_UNLINKED, v->e.object, v->e.object, hold_end_of_grace(fs));
 	if (!err)
 		err = record_propose(fs, &t, NULL, NULL);
 	txn_fini(&t);
@@ -274,75 +278,65 @@ static bool count_gain(struct fs *fs, struct pass *p, uint32_t depth, int64_t *m
 
 /* --- the directories of all volumes --- */
 
-struct job {
-	struct fs *fs;
-	struct pass pass;
-	bool (*run)(struct job *j); /* true: the job is done */
-	int64_t amount;             /* of bytes or objects that are left */
-	bool is_done;
-};
-
-static enum vs_err run_in(struct job *j, uint64_t volume)
+static enum vs_err run_in(struct pass *p, uint64_t volume)
 {
-	j->pass.root = j->pass.last.dir = volume + OBJECT_RECOVERED_ROOT;
-	j->pass.from.len = 0;
-	j->pass.counted = 0;
-	j->is_done = j->run(j);
-	return j->is_done ? VS_ERR_END : VS_OK;
+	p->root = p->last.dir = volume + OBJECT_RECOVERED_ROOT;
+	p->from.len = 0;
+	p->counted = 0;
+	p->is_done = p->run(p);
+	return p->is_done ? VS_ERR_END : VS_OK;
 }
 
-static enum vs_err run_if_ready(void *job, const struct volume *v)
+static enum vs_err run_if_ready(void *pass, const struct volume *v)
 {
-	return v->state == VOLUME_READY ? run_in(job, v->id) : VS_OK;
+	return v->state == VOLUME_READY ? run_in(pass, v->id) : VS_OK;
 }
 
 /* Returns whether it is done.  A client would need a round trip for each volume. */
-static bool run_job(struct job *j, uint64_t volume)
+static bool run_job(struct pass *p, uint64_t volume)
 {
-	j->pass.for_quota = volume != 0;
-	if (!run_in(j, volume) && !volume && !replica_is_remote(j->fs->replica))
-		(void)!volume_each(j->fs->keys, run_if_ready, j);
-	return j->is_done;
+	p->for_quota = volume != 0;
+	if (!run_in(p, volume) && !volume && !replica_is_remote(p->fs->replica))
+		(void)!volume_each(p->fs->keys, run_if_ready, p);
+	return p->is_done;
 }
 
-static bool count_gains(struct job *j)
+static bool count_gains(struct pass *p)
 {
-	struct pass *p = &j->pass;
-
-	while (j->amount > 0 && !find_top(j->fs, p)) {
-		(void)count_gain(j->fs, p, 0, &j->amount);
+	while (p->amount > 0 && !find_top(p->fs, p)) {
+		(void)count_gain(p->fs, p, 0, &p->amount);
 		p->from = p->top.key;
 		key_advance(&p->from);
 	}
-	return j->amount <= 0;
+	return p->amount <= 0;
 }
 
 bool recovered_can_free(struct fs *fs, uint64_t volume, int64_t bytes)
 {
-	struct job j = {.fs = fs, .pass.for_space = true, .run = count_gains, .amount = bytes};
+	struct pass p = {.fs = fs, .for_space = true, .run = count_gains, .amount = bytes};
 
-	return run_job(&j, volume);
+	return run_job(&p, volume);
 }
 
-static bool delete_expired(struct job *j)
+static bool delete_expired(struct pass *p)
 {
-	for (; j->amount && j->fs->config.recovered_s && replica_may_discard(j->fs->replica);
-	     j->amount--)
-		if (delete_oldest(j->fs, &j->pass))
+	for (; p->amount && p->fs->config.recovered_s && replica_may_discard(p->fs->replica);
+	     p->amount--)
+		if (delete_oldest(p->fs, p))
 			return false;
 	return true;
 }
 
 void recovered_expire(struct fs *fs)
 {
-	struct job j = {.fs = fs,
-			.pass.lifetime_s = fs->config.recovered_s,
-			.run = delete_expired,
-			.amount = EXPIRE_MAX};
+	struct pass p = {.fs = fs,
+			 .lifetime_s = fs->config.recovered_s,
+			 .run = delete_expired,
+			 .amount = EXPIRE_MAX};
 
 	if (!fs->config.leaves_expiry &&
-	    !lifetime_extend(fs->keys, LIFETIMES_RECOVERED, &j.pass.lifetime_s))
-		(void)run_job(&j, 0);
+	    !lifetime_extend(fs->keys, LIFETIMES_RECOVERED, &p.lifetime_s))
+		(void)run_job(&p, 0);
 }
 
 bool recovered_drop_previous(struct fs *fs, uint64_t volume)
@@ -362,22 +356,21 @@ bool recovered_drop_previous(struct fs *fs, uint64_t volume)
 }
 
 /* The oldest file, and the empty directories before it.  False: nothing was deleted. */
-static bool delete_for_space(struct job *j)
+static bool delete_for_space(struct pass *p)
 {
 	uint32_t n = 0;
 
-	while (n < EXPIRE_MAX && (!n || S_ISDIR(j->pass.last.o.mode)) &&
-	       !delete_oldest(j->fs, &j->pass))
+	while (n < EXPIRE_MAX && (!n || S_ISDIR(p->last.o.mode)) && !delete_oldest(p->fs, p))
 		n++;
 	return n > 0;
 }
 
 bool recovered_evict(struct fs *fs, uint64_t volume)
 {
-	struct job j = {.fs = fs, .pass.for_space = true, .run = delete_for_space};
+	struct pass p = {.fs = fs, .for_space = true, .run = delete_for_space};
 
 	if (replica_is_read_only(fs->replica) ||
-	    (!run_job(&j, volume) && !recovered_drop_previous(fs, volume)))
+	    (!run_job(&p, volume) && !recovered_drop_previous(fs, volume)))
 		return false;
 	space_collect(fs);
 	return true;

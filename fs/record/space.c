@@ -139,19 +139,14 @@ static enum vs_err VS_MUST_USE await_room(struct fs *fs, uint64_t len, struct le
 	}
 }
 
-/* The space that cleaning can really give.  A cluster's likely space has no other. */
-static int64_t usable(const struct fs *fs, const struct left *left)
-{
-	return fs->is_shared ? left->likely : left->certain;
-}
-
 /*
  * What compaction goes by: the cheap space, but 0 exactly if len bytes do not fit.  The cleaner
  * would copy dead bytes along, so it is better that compaction empties the segments in time.
  */
 static uint64_t usable_for(const struct fs *fs, const struct left *left, uint64_t len)
 {
-	if (usable(fs, left) < (int64_t)len)
+	/* Only that can cleaning really give.  A cluster's likely space has no other. */
+	if ((fs->is_shared ? left->likely : left->certain) < (int64_t)len)
 		return 0;
 	return left->cheap > 0 ? (uint64_t)left->cheap : 1;
 }
@@ -184,8 +179,7 @@ static bool is_met(const struct need *n)
 
 /*
  * Inside the headroom, writers take one step for each HEADROOM_BUDGET, which slows them down to the
- * pace of compaction.
- *  A write that does not fit takes as many as it needs (V36).
+ * pace of compaction.  A write that does not fit takes as many as it needs (V36).
  */
 static enum vs_err VS_MUST_USE compact(struct fs *fs, struct need *n)
 {
@@ -304,16 +298,6 @@ static enum vs_err VS_MUST_USE reclaim(struct fs *fs, struct need *n)
 	}
 }
 
-/* False: there was nothing to wait for. */
-static bool await_shortage(struct fs *fs)
-{
-	bool has_waited = false;
-
-	while (replica_wait_for_space(fs->replica))
-		has_waited = true;
-	return has_waited;
-}
-
 bool space_retry(struct fs *fs, uint64_t id, enum vs_err err, uint64_t len, uint32_t *attempts)
 {
 	struct left left;
@@ -324,10 +308,10 @@ bool space_retry(struct fs *fs, uint64_t id, enum vs_err err, uint64_t len, uint
 	if (err != VS_ERR_NOSPC || ++*attempts > RETRIES || replica_has_tier(fs->replica))
 		return false;
 	/* A store of its own refuses what was admitted if a shortage has begun since. */
-	if (!fs->is_shared)
-		return await_shortage(fs);
-	if (measure(fs, &left))
-		return false;
+	while (!fs->is_shared && replica_wait_for_space(fs->replica))
+		need.has_gained = true;
+	if (!fs->is_shared || measure(fs, &left))
+		return need.has_gained;
 	need.refused_likely = left.likely > 0 ? left.likely : 0;
 	return !compact(fs, &need) && !reclaim(fs, &need) && need.has_gained;
 }

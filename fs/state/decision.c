@@ -22,14 +22,6 @@ struct ledger_entry *decision_begin(uint64_t request, bool is_repeated)
 	return e;
 }
 
-void decision_note_object(struct ledger_entry *e, uint64_t id, uint32_t open_flags)
-{
-	if (!e)
-		return;
-	e->decision.id = id;
-	e->decision.open_flags = open_flags;
-}
-
 bool decision_is_applied(const struct ledger_entry *e)
 {
 	return e && e->decision.outcome.state == OUTCOME_APPLIED;

@@ -20,8 +20,6 @@ struct ledger_entry *decision_find(uint64_t request);
  * ledger is full, so the request must not be repeated.
  */
 struct ledger_entry *decision_begin(uint64_t request, bool is_repeated);
-/* The request makes object id.  open_flags: those of the handle that it gets, or 0. */
-void decision_note_object(struct ledger_entry *e, uint64_t id, uint32_t open_flags);
 /* Whether its decisive transaction was applied. */
 bool decision_is_applied(const struct ledger_entry *e);
 /* True only once for a request, whichever worker asks. */

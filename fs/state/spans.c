@@ -11,26 +11,10 @@ enum vs_err spans_reserve(struct spans *s, uint32_t count)
 	return array_reserve(s->v, s->cap, count) ? VS_OK : VS_ERR_NOMEM;
 }
 
-/* v[first..behind) give way to with[0..count). */
-static enum vs_err replace(struct spans *s, uint32_t first, uint32_t behind,
-			   const struct span *with, uint32_t count)
-{
-	uint32_t total = s->count - (behind - first) + count;
-
-	if (spans_reserve(s, total))
-		return VS_ERR_NOMEM;
-	if (total) {
-		memmove(s->v + first + count, s->v + behind, (s->count - behind) * sizeof *s->v);
-		memcpy(s->v + first, with, count * sizeof *s->v);
-	}
-	s->count = total;
-	return VS_OK;
-}
-
 enum vs_err spans_set(struct spans *s, uint64_t start, uint64_t end, bool in)
 {
 	struct span all = {start, end}, rest[2] = {{0, 0}, {0, 0}};
-	uint32_t behind = s->count, first, count = 0;
+	uint32_t behind = s->count, first, count = 0, total;
 
 	vs_assert(start < end);
 	while (behind && s->v[behind - 1].start > end)
@@ -45,7 +29,17 @@ enum vs_err spans_set(struct spans *s, uint64_t start, uint64_t end, bool in)
 		all.end = s->v[behind - 1].end;
 		rest[count++] = (struct span){end, all.end};
 	}
-	return in ? replace(s, first, behind, &all, 1) : replace(s, first, behind, rest, count);
+	/* v[first..behind) give way to their union with the range, or to what it leaves of them. */
+	count = in ? 1 : count;
+	total = s->count - (behind - first) + count;
+	if (spans_reserve(s, total))
+		return VS_ERR_NOMEM;
+	if (total) {
+		memmove(s->v + first + count, s->v + behind, (s->count - behind) * sizeof *s->v);
+		memcpy(s->v + first, in ? &all : rest, count * sizeof *s->v);
+	}
+	s->count = total;
+	return VS_OK;
 }
 
 const struct span *spans_from(const struct spans *s, uint64_t off)

@@ -14,12 +14,20 @@ void wbuf_init(struct wbuf *w, uint32_t window_bytes)
 	*w = (struct wbuf){.window_bytes = window_bytes, .next_off = UINT64_MAX};
 }
 
+static void remove_pieces(struct wbuf *w, uint32_t first, uint32_t behind)
+{
+	for (uint32_t i = first; i < behind; i++) {
+		w->alloc_bytes -= w->v[i].cap;
+		shared_free(w->v[i].p);
+	}
+	if (behind < w->count)
+		memmove(w->v + first, w->v + behind, (w->count - behind) * sizeof *w->v);
+	w->count -= behind - first;
+}
+
 void wbuf_clear(struct wbuf *w)
 {
-	for (uint32_t i = 0; i < w->count; i++)
-		shared_free(w->v[i].p);
-	w->count = 0;
-	w->alloc_bytes = 0;
+	remove_pieces(w, 0, w->count);
 }
 
 void wbuf_fini(struct wbuf *w)
@@ -58,11 +66,6 @@ bool wbuf_holds(const struct wbuf *w, uint64_t off)
 	uint32_t i = find(w, off);
 
 	return i < w->count && w->v[i].off + w->v[i].skip <= off;
-}
-
-static uint64_t window_end(const struct wbuf *w, uint64_t off)
-{
-	return (off | (w->window_bytes - 1)) + 1;
 }
 
 static enum vs_err VS_MUST_USE piece_unshare(struct wbuf_piece *p)
@@ -123,30 +126,6 @@ static enum vs_err VS_MUST_USE piece_insert(struct wbuf *w, uint32_t i, uint64_t
 	return VS_OK;
 }
 
-static void piece_remove(struct wbuf *w, uint32_t i)
-{
-	w->alloc_bytes -= w->v[i].cap;
-	shared_free(w->v[i].p);
-	w->count--;
-	memmove(w->v + i, w->v + i + 1, (w->count - i) * sizeof *w->v);
-}
-
-/*
- * Make [off, end) (whole blocks of one window) dirty where piece i, the first
- * that ends behind off, begins behind off: by growing the piece before it or
- * with a new one.  *at = the piece that holds the new blocks.
- */
-static enum vs_err VS_MUST_USE add_blocks(struct wbuf *w, uint32_t i, uint64_t off, uint64_t end,
-					  uint32_t *at)
-{
-	struct wbuf_piece *before = i ? &w->v[i - 1] : NULL;
-	const bool grows = before && before->off + before->len == off && off % w->window_bytes;
-
-	*at = i - grows;
-	return grows ? piece_grow(w, before, (uint32_t)(end - before->off))
-		     : piece_insert(w, i, off, (uint32_t)(end - off));
-}
-
 /* Fill the parts of the new blocks [start, end) that [off, off + len) does not cover. */
 static void fill_edges(struct wbuf_piece *p, uint64_t start, uint64_t end, uint64_t off, size_t len,
 		       const uint8_t *head, const uint8_t *tail)
@@ -172,7 +151,7 @@ static void remove_added(struct wbuf *w, uint64_t off)
 		w->v[i].len -= w->v[i].added;
 		w->v[i].added = 0;
 		if (!w->v[i].len)
-			piece_remove(w, i);
+			remove_pieces(w, i, i + 1);
 	}
 }
 
@@ -186,16 +165,19 @@ static enum vs_err VS_MUST_USE add_missing(struct wbuf *w, uint64_t off, size_t 
 		uint32_t i = find(w, at);
 
 		if (i == w->count || w->v[i].off > at) {
-			uint64_t start = at & ~(uint64_t)(WBUF_BLOCK - 1), end = window_end(w, at);
-			enum vs_err err;
+			const uint64_t start = block_of(at);
+			const bool grows = i && w->v[i - 1].off + w->v[i - 1].len == start &&
+					   start % w->window_bytes;
+			uint64_t end = (at | (w->window_bytes - 1)) + 1;
 
 			if (i < w->count && w->v[i].off < end)
 				end = w->v[i].off;
 			if (end > stop)
-				end = (stop + WBUF_BLOCK - 1) & ~(uint64_t)(WBUF_BLOCK - 1);
-			err = add_blocks(w, i, start, end, &i);
-			if (err)
-				return err;
+				end = block_up(stop);
+			i -= grows;
+			if (grows ? piece_grow(w, &w->v[i], (uint32_t)(end - w->v[i].off))
+				  : piece_insert(w, i, start, (uint32_t)(end - start)))
+				return VS_ERR_NOMEM;
 			w->v[i].added += (uint32_t)(end - start);
 			fill_edges(&w->v[i], start, end, off, len, head, tail);
 		} else if (piece_unshare(&w->v[i])) {
@@ -273,7 +255,7 @@ void wbuf_cut(struct wbuf *w, uint64_t size)
 	if (i < w->count && w->v[i].off + w->v[i].skip < size) {
 		struct wbuf_piece *p = &w->v[i++];
 		uint32_t keep = (uint32_t)(size - p->off);
-		uint32_t len = (keep + WBUF_BLOCK - 1) & ~(WBUF_BLOCK - 1);
+		uint32_t len = (uint32_t)block_up(keep);
 
 		for (uint32_t at = keep; p->is_shared && at < len; at++)
 			vs_assert(!p->p[at]);
@@ -282,8 +264,7 @@ void wbuf_cut(struct wbuf *w, uint64_t size)
 		p->len = len;
 		p->changed = true;
 	}
-	while (w->count > i)
-		piece_remove(w, w->count - 1);
+	remove_pieces(w, i, w->count);
 }
 
 /* [start, end) lies inside piece i with something left on both sides. */
@@ -326,7 +307,7 @@ enum vs_err wbuf_drop(struct wbuf *w, uint64_t start, uint64_t end)
 			p->skip = 0;
 			break;
 		}
-		piece_remove(w, i);
+		remove_pieces(w, i, i + 1);
 	}
 	return VS_OK;
 }
@@ -336,13 +317,8 @@ void wbuf_drop_first(struct wbuf *w, uint32_t count)
 	vs_assert(count <= w->count);
 	if (!count)
 		return;
-	for (uint32_t i = 0; i < count; i++) {
-		w->alloc_bytes -= w->v[i].cap;
-		shared_free(w->v[i].p);
-		w->next_off = w->v[i].off + w->v[i].len;
-	}
-	w->count -= count;
-	memmove(w->v, w->v + count, w->count * sizeof *w->v);
+	w->next_off = w->v[count - 1].off + w->v[count - 1].len;
+	remove_pieces(w, 0, count);
 	if (w->next_off % w->window_bytes)
 		w->next_off = UINT64_MAX;
 }

@@ -52,6 +52,16 @@ struct wbuf {
 	uint64_t next_off;    /* a piece that starts here gets a whole window at once */
 };
 
+static inline uint64_t block_of(uint64_t off)
+{
+	return off & ~(uint64_t)(WBUF_BLOCK - 1);
+}
+
+static inline uint64_t block_up(uint64_t off)
+{
+	return block_of(off + WBUF_BLOCK - 1);
+}
+
 /* window_bytes: a power of two, at least WBUF_BLOCK. */
 void wbuf_init(struct wbuf *w, uint32_t window_bytes);
 void wbuf_fini(struct wbuf *w);

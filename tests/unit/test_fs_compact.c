@@ -184,7 +184,7 @@ static void V36_a_replacement_is_compacted_before_its_commit(void **state)
 	OK(vfs_write(w.fs, &w.c, h, 0, want, SIZE, false));
 	for (uint64_t off = 0; off < SIZE; off += CHUNK)
 		OK(vfs_write(w.fs, &w.c, h, off, want + off, CHUNK / 2, false));
-	writeback_relieve(w.fs, 0);
+	writeback_relieve(w.fs, 0, 0);
 	assert_int_equal(live_bytes(), SIZE + SIZE / 2);
 	compact();
 	assert_int_equal(live_bytes(), SIZE);

@@ -452,7 +452,7 @@ static void a_swept_replacement_is_not_committed(void **state)
 
 	(void)state;
 	OK(vfs_write(w.fs, &w.c, h, 0, chunk, CHUNK, false));
-	writeback_relieve(w.fs, 0);
+	writeback_relieve(w.fs, 0, 0);
 	assert_true(inode_draft(h->inode)->content);
 	OK(vfs_write(w.fs, &w.c, h, CHUNK, "end", 3, false));
 	end_session();

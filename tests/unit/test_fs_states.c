@@ -128,7 +128,7 @@ static void a_truncation_replaces_a_shadow(void **state)
 	OK(vfs_write(w.fs, &w.c, h, 0, chunks, sizeof chunks, false));
 	OK(vfs_fsync(w.fs, &w.c, h));
 	OK(vfs_write(w.fs, &w.c, h, 0, chunks, sizeof chunks, false));
-	writeback_relieve(w.fs, 0);
+	writeback_relieve(w.fs, 0, 0);
 	assert_int_equal(data_of(h), DATA_SHADOW);
 	truncator = open_id(&w, vfs_handle_id(h), VFS_OPEN_WRITE | VFS_OPEN_TRUNC);
 	assert_int_equal(data_of(h), DATA_REPLACING);
@@ -164,7 +164,7 @@ static void without_a_shadow_it_goes_in_steps(void **state)
 	ops.new_ids = no_ids;
 	w.fs->keys = &(struct keyspace){&ops, real->self};
 	OK(vfs_write(w.fs, &w.c, h, 0, chunks, sizeof chunks, false));
-	writeback_relieve(w.fs, 0);
+	writeback_relieve(w.fs, 0, 0);
 	w.fs->keys = real;
 	assert_int_equal(data_of(h), DATA_IN_STEPS);
 	OK(vfs_fsync(w.fs, &w.c, h));
