@@ -22,7 +22,7 @@
 #define OBJECT_DATE_VERSION (UINT64_C(1) << 15)
 #define OBJECT_DATE_CHANGE ((UINT64_C(1) << 15) - 1)
 #define OBJECT_DATE_SHIFT 18
-/* The dates of a file's later names (fs/record/date.h).  It is not listed or compared. */
+/* The dates of a file's later names (fs/record/date.c).  It is not listed or compared. */
 #define OBJECT_XATTR_LINKS "trusted.veristore.links"
 /* Nor is this mark of a file that may be mapped (fs/coherence/writers.h).  Its value is ignored. */
 #define OBJECT_XATTR_MAPPABLE "trusted.veristore.mappable"

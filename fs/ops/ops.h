@@ -110,13 +110,10 @@ bool attr_in_group(const struct vfs_call *c, uint32_t gid);
 /*
  * Call before the content of the claimed inode changes.  Removes security.capability,
  * VFS_XATTR_DIGEST, and the set-id bits that the caller may not keep.  VS_ERR_PERM: the object has
- * one of the flags in `forbidden`.
+ * one of the flags in `forbidden`.  end: the content changes only if it is shorter; or UINT64_MAX.
  */
 enum vs_err VS_MUST_USE attr_before_write(struct fs *fs, struct inode *i, struct vfs_call *c,
-					  uint32_t forbidden);
-/* The same if the content changes only in case it is shorter than `end`. */
-enum vs_err VS_MUST_USE attr_before_extend(struct fs *fs, struct inode *i, struct vfs_call *c,
-					   struct record_copy *r, uint32_t forbidden, uint64_t end);
+					  struct record_copy *r, uint32_t forbidden, uint64_t end);
 /* Commit writes in place if new readers wait for that (former_access.h). */
 void attr_after_permissions(struct fs *fs, struct inode *i);
 /* Change o->mode; the caller stores o.  VS_ERR_PERM: that would change another user's object. */

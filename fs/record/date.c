@@ -1,7 +1,18 @@
-#include "fs/record/date.h"
+/*
+ * date: since when a name has had its content, by the cluster's time (object_date.h).
+ *
+ * The record's date identifies the content, so a new name leaves it alone.  The dates of names are
+ * in OBJECT_XATTR_LINKS, newest first; an only name, or one that drops out, dates all names.
+ *
+ *   i64 time of all names | up to DATE_LINKS x { u32 hash of the name | i64 time }
+ */
+#include "engine/object/object_date.h"
+#include "fs/api/files.h"
+#include "fs/record/record.h"
 
 #define AHEAD_NS INT64_C(1000000000) /* clocks that are right differ by less */
 #define NEW_NS INT64_C(1000000000)
+#define DATE_LINKS 32u
 #define HEAD_LEN 8u
 #define LINK_LEN 12u
 #define LINKS_LEN (HEAD_LEN + DATE_LINKS * LINK_LEN)

@@ -13,7 +13,7 @@ static uint32_t stripe_of(uint64_t id)
 
 void inode_table_init(struct inode_table *t)
 {
-	*t = (struct inode_table){.dirty = {.prev = &t->dirty, .next = &t->dirty}};
+	*t = (struct inode_table){.dirty = TAILQ_HEAD_INITIALIZER(t->dirty)};
 	for (uint32_t i = 0; i < INODE_STRIPES; i++) {
 		mutex_init(&t->stripe[i].lock);
 		cond_init(&t->stripe[i].claim_free);
@@ -73,7 +73,7 @@ void inode_put(struct inode_table *t, struct inode *i)
 	if (--i->refs) {
 		i = NULL;
 	} else {
-		vs_assert(!i->claimant && !i->opens && !inode_draft(i) && !i->dirty.next);
+		vs_assert(!i->claimant && !i->opens && !inode_draft(i) && !i->dirty.link.tqe_prev);
 		vs_assert(i->name == NAME_LINKED && !i->lock_cache);
 		hash_remove(&t->stripe[s].by_id, &i->link);
 		LIST_REMOVE(i, sibling);
@@ -181,18 +181,10 @@ enum vs_err inode_take2(struct inode_table *t, uint64_t a, uint64_t b, struct in
 	return err;
 }
 
-static void link_behind(struct dirty_link *before, struct dirty_link *l)
+static void unlink_dirty(struct inode_table *t, struct dirty_link *l)
 {
-	l->prev = before;
-	l->next = before->next;
-	l->next->prev = before->next = l;
-}
-
-static void unlink_dirty(struct dirty_link *l)
-{
-	l->prev->next = l->next;
-	l->next->prev = l->prev;
-	l->prev = l->next = NULL;
+	TAILQ_REMOVE(&t->dirty, l, link);
+	l->link.tqe_prev = NULL;
 }
 
 void inode_hold(struct inode_table *t, struct inode *i)
@@ -208,11 +200,11 @@ void inode_hold(struct inode_table *t, struct inode *i)
 void inode_dirty(struct inode_table *t, struct inode *i)
 {
 	mutex_lock(&t->dirty_lock);
-	if (!i->dirty.next) {
+	if (!i->dirty.link.tqe_prev) {
 		inode_hold(t, i);
 		i->dirty.inode = i;
-		i->dirty.seq = ++t->dirty.seq;
-		link_behind(t->dirty.prev, &i->dirty);
+		i->dirty.seq = ++t->dirty_seq;
+		TAILQ_INSERT_TAIL(&t->dirty, &i->dirty, link);
 		atomic_fetch_add_explicit(&t->dirty_count, 1, memory_order_relaxed);
 	}
 	mutex_unlock(&t->dirty_lock);
@@ -223,9 +215,9 @@ bool inode_clean(struct inode_table *t, struct inode *i)
 	bool was;
 
 	mutex_lock(&t->dirty_lock);
-	was = i->dirty.next;
+	was = i->dirty.link.tqe_prev;
 	if (was) {
-		unlink_dirty(&i->dirty);
+		unlink_dirty(t, &i->dirty);
 		atomic_fetch_sub_explicit(&t->dirty_count, 1, memory_order_relaxed);
 	}
 	mutex_unlock(&t->dirty_lock);
@@ -238,16 +230,16 @@ struct inode *inode_next_dirty(struct inode_table *t, struct inode_walk *w)
 	struct inode *i = NULL;
 
 	mutex_lock(&t->dirty_lock);
-	if (!l->next) {
-		w->end = t->dirty.seq;
-		link_behind(&t->dirty, l);
+	if (!l->link.tqe_prev) {
+		w->end = t->dirty_seq;
+		TAILQ_INSERT_HEAD(&t->dirty, l, link);
 	}
 	do
-		l = l->next;
-	while (l != &t->dirty && !l->inode);
-	unlink_dirty(&w->at);
-	if (l != &t->dirty && l->seq <= w->end) {
-		link_behind(l, &w->at);
+		l = TAILQ_NEXT(l, link);
+	while (l && !l->inode);
+	unlink_dirty(t, &w->at);
+	if (l && l->seq <= w->end) {
+		TAILQ_INSERT_AFTER(&t->dirty, l, &w->at, link);
 		i = l->inode;
 		inode_hold(t, i);
 	}

@@ -175,7 +175,7 @@ static int by_order(const void *a, const void *b)
 
 enum vs_err known_restore(struct known *k)
 {
-	const size_t count = k ? ledger_count(LEDGER_KNOWN) : 0;
+	const size_t count = k->limit_bytes ? ledger_count(LEDGER_KNOWN) : 0;
 	struct ledger_entry **v = calloc(count + 1, sizeof(struct ledger_entry *));
 	size_t done;
 
@@ -203,7 +203,7 @@ void known_add(struct known *k, uint64_t id, enum known_kind kind, uint64_t dir,
 {
 	struct node *n;
 
-	if (!k)
+	if (!k->limit_bytes)
 		return;
 	mutex_lock(&k->mutex);
 	(void)remove_entry(k, find_entry(k, dir, name));
@@ -222,8 +222,6 @@ void known_forget(struct known *k, uint64_t id, uint64_t lookups)
 {
 	struct node *n;
 
-	if (!k)
-		return;
 	mutex_lock(&k->mutex);
 	n = hash_find(&k->nodes, id);
 	if (n && n->lookups > lookups) {
@@ -240,8 +238,6 @@ void known_rename(struct known *k, uint64_t dir, struct bytes name, uint64_t new
 {
 	struct node *moved, *replaced;
 
-	if (!k)
-		return;
 	mutex_lock(&k->mutex);
 	moved = remove_entry(k, find_entry(k, dir, name));
 	replaced = remove_entry(k, find_entry(k, new_dir, new_name));
@@ -256,8 +252,6 @@ enum known_kind known_find(struct known *k, uint64_t id)
 	const struct node *n;
 	enum known_kind kind;
 
-	if (!k)
-		return KNOWN_NOT;
 	mutex_lock(&k->mutex);
 	n = hash_find(&k->nodes, id);
 	kind = n ? n->kind : KNOWN_NOT;
@@ -270,8 +264,6 @@ bool known_name_of(struct known *k, uint64_t id, struct known_name *out)
 	const struct entry *e;
 	const struct node *n;
 
-	if (!k)
-		return false;
 	mutex_lock(&k->mutex);
 	n = hash_find(&k->nodes, id);
 	e = n ? LIST_FIRST(&n->entries) : NULL;
@@ -288,8 +280,6 @@ void known_drop_name(struct known *k, uint64_t id, uint64_t dir, struct bytes na
 {
 	struct entry *e;
 
-	if (!k)
-		return;
 	mutex_lock(&k->mutex);
 	e = find_entry(k, dir, name);
 	if (e && (!id || e->node->link.key == id))
@@ -301,8 +291,6 @@ uint32_t known_latest(struct known *k, uint32_t most, uint64_t *ids)
 {
 	uint32_t count = 0;
 
-	if (!k)
-		return 0;
 	mutex_lock(&k->mutex);
 	for (uint32_t is_dir = 0; is_dir < 2; is_dir++) {
 		const struct node *n = TAILQ_FIRST(&k->by_age[is_dir]);

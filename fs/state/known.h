@@ -6,7 +6,7 @@
  * limit, or without memory, the objects that were looked up longest ago are left out.  Files and
  * directories each keep half of it, so a scan of many files pushes out no working directory.
  *
- * Thread rule: thread-safe.  A NULL table stays empty.
+ * Thread rule: thread-safe.  A table with a limit of 0 stays empty.
  */
 #ifndef VS_FS_KNOWN_H
 #define VS_FS_KNOWN_H

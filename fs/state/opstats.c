@@ -3,8 +3,6 @@
 #include "engine/base/clock.h"
 #include "engine/store/keys.h"
 
-#include <stdlib.h>
-
 #define NS_PER_S UINT64_C(1000000000)
 #define KIND_MASK UINT64_C(0xff)
 
@@ -41,31 +39,32 @@ bool opstats_has_passed(void *end_ns)
 	return clock_mono_ns() >= *(const uint64_t *)end_ns;
 }
 
-static bool expired(const struct opstats_slow *e, uint64_t now_ns)
+static unsigned copy_recent(struct opstats *s, uint64_t now_ns, struct opstats_slow *out)
+	REQUIRES(s->lock)
 {
-	return !e->ended_ns || now_ns > e->ended_ns + OPSTATS_SLOW_S * NS_PER_S;
+	unsigned count = 0;
+
+	for (const struct opstats_slow *e = s->slow; e < s->slow + OPSTATS_SLOW; e++)
+		if (e->ended_ns && now_ns <= e->ended_ns + OPSTATS_SLOW_S * NS_PER_S)
+			out[count++] = *e;
+	return count;
 }
 
-/* In place of an old one, else of the fastest; then the limits for the next. */
+/* Forget the old ones, and let e push out the fastest; then set the limits for the next. */
 static void remember(struct opstats *s, const struct opstats_slow *e) REQUIRES(s->lock)
 {
-	uint64_t least = UINT64_MAX, oldest = UINT64_MAX;
-	unsigned victim = 0;
+	struct opstats_slow v[OPSTATS_SLOW + 1] = {{0}};
+	unsigned n = copy_recent(s, e->ended_ns, v);
+	uint64_t oldest = UINT64_MAX;
 
-	for (unsigned i = 0; i < OPSTATS_SLOW; i++) {
-		if (expired(&s->slow[i], e->ended_ns))
-			s->slow[i] = (struct opstats_slow){.ended_ns = 0};
-		if (s->slow[i].duration_ns < s->slow[victim].duration_ns)
-			victim = i;
+	for (; n && v[n - 1].duration_ns < e->duration_ns; n--)
+		v[n] = v[n - 1];
+	v[n] = *e;
+	for (n = 0; n < OPSTATS_SLOW; n++) {
+		s->slow[n] = v[n];
+		oldest = v[n].ended_ns < oldest ? v[n].ended_ns : oldest;
 	}
-	if (s->slow[victim].duration_ns >= e->duration_ns)
-		return;
-	s->slow[victim] = *e;
-	for (unsigned i = 0; i < OPSTATS_SLOW; i++) {
-		least = s->slow[i].duration_ns < least ? s->slow[i].duration_ns : least;
-		oldest = s->slow[i].ended_ns < oldest ? s->slow[i].ended_ns : oldest;
-	}
-	atomic_store(&s->slow_ns, least);
+	atomic_store(&s->slow_ns, v[OPSTATS_SLOW - 1].duration_ns);
 	atomic_store(&s->slow_until_ns, oldest + OPSTATS_SLOW_S * NS_PER_S);
 }
 
@@ -101,24 +100,13 @@ void opstats_add(struct opstats *s, const struct opstats_op *op, uint64_t now_ns
 	}
 }
 
-static int slower_first(const void *a, const void *b)
-{
-	const struct opstats_slow *x = a, *y = b;
-
-	return (x->duration_ns < y->duration_ns) - (x->duration_ns > y->duration_ns);
-}
-
 unsigned opstats_slowest(struct opstats *s, uint64_t now_ns, struct opstats_slow out[OPSTATS_SLOW])
 {
-	unsigned count = 0;
+	unsigned count;
 
 	mutex_lock(&s->lock);
-	for (unsigned i = 0; i < OPSTATS_SLOW; i++) {
-		if (!expired(&s->slow[i], now_ns))
-			out[count++] = s->slow[i];
-	}
+	count = copy_recent(s, now_ns, out);
 	mutex_unlock(&s->lock);
-	qsort(out, count, sizeof *out, slower_first);
 	return count;
 }
 

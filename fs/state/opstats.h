@@ -70,7 +70,7 @@ struct opstats {
 	_Atomic uint64_t slow_ns;           /* shorter ones are not among the slowest */
 	_Atomic uint64_t slow_until_ns;     /* when the oldest is forgotten */
 	struct mutex lock;
-	struct opstats_slow slow[OPSTATS_SLOW]; /* under lock, in no order */
+	struct opstats_slow slow[OPSTATS_SLOW]; /* under lock, the slowest first */
 	struct meter meter;                     /* the same operations, for the whole cluster */
 };
 

@@ -1,5 +1,5 @@
 /* test_fs_refills: which READs may have overtaken a write. */
-#include "fs/state/refills.h"
+#include "fs/state/pages.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
