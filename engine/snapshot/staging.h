@@ -13,6 +13,8 @@
  * mark holds for one live directory.  In place of its birth time, it has that one's id, or the
  * complement of that if both must admit the same users, or 0 once that one is restored.
  *
+ * All files of a copy have one ctime, so any other shows that a program has made or changed one.
+ *
  * Thread rule: one thread per object.
  */
 #ifndef VS_ENGINE_STAGING_H
@@ -34,6 +36,7 @@ struct staging {
 	/* Set the fields above and zero the rest. */
 	uint64_t top; /* the hidden directory, which holds the next two */
 	uint64_t copies, links;
+	int64_t ctime_ns;
 	uint64_t files, bytes; /* copied so far */
 	uint8_t mark[STAGING_MARK_LEN];
 	struct txn txn;
@@ -63,6 +66,9 @@ bool staging_omits(const struct staging *g, struct snapshot_visit *v);
 enum vs_err VS_MUST_USE staging_copy_entries(struct staging *g, uint64_t from, uint64_t to);
 /* Put a marked FIFO into dir. */
 enum vs_err VS_MUST_USE staging_add_removal(struct staging *g, uint64_t dir, struct bytes name);
+/* Give the ctime to a copy that a program has written, and then report each of its files. */
+enum vs_err VS_MUST_USE staging_stamp(struct staging *g, void (*changed)(void *arg, uint64_t id),
+				      void *arg);
 /* Call `progress`.  False: it interrupts. */
 bool staging_step(const struct staging *g);
 /* Write what is still queued. */

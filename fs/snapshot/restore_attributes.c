@@ -1,4 +1,9 @@
-/* Giving a directory that keeps its identity in a restore the attributes of its copy. */
+/*
+ * Giving a directory that keeps its identity in a restore the attributes of its copy.
+ *
+ * What a program puts below it meanwhile is protected by the permissions that it has then.  So it
+ * gets others only while all below it comes from the copy, as the ctimes show (staging.h).
+ */
 #include "engine/object/object_acl.h"
 #include "engine/object/object_versions.h"
 #include "fs/ops/ops.h"
@@ -6,41 +11,53 @@
 
 #define PERMISSIONS 0777u
 #define SETTINGS "trusted.veristore."
+#define NAMES_PER_STEP 1024u
+#define CONDITIONS_MAX (TXN_ITEMS_MAX / 4)
 
 /* A live directory and its copy. */
 struct pair {
-	struct fs *fs;
-	uint64_t id[2];
-	bool lacks_settings;   /* the copy was written through a mount, which takes none */
-	struct object_raw raw; /* of the live one */
-	struct object live, copy;
-	struct key_pair xattr[2]; /* from load_xattr; len 0: that side lacks it */
+	struct restore *r;
+	struct snapshot_file f[2]; /* without their records */
+	struct object_raw raw;     /* of the live one */
+	bool access_differs;
+	uint64_t names;    /* that check_name has seen */
+	struct txn *opens; /* which depends on them */
 };
 
 static enum vs_err VS_MUST_USE load(struct pair *p)
 {
-	enum vs_err err = object_get(p->fs->keys, p->id[1], &p->raw, &p->copy);
+	struct keyspace *keys = p->r->fs->keys;
+	enum vs_err err = object_get(keys, p->f[1].id, NULL, &p->f[1].o);
 
 	if (err)
 		return err == VS_ERR_NOENT ? VS_ERR_STALE : err;
-	return object_get(p->fs->keys, p->id[0], &p->raw, &p->live);
+	err = object_get(keys, p->f[0].id, &p->raw, &p->f[0].o);
+	return err ? err
+		   : staging_compare_access((struct keyspace *[]){keys, keys}, p->f,
+					    &p->access_differs);
 }
 
-static enum vs_err VS_MUST_USE load_xattr(struct pair *p, struct bytes name, bool *differ)
+static void txn_put_live(struct pair *p, struct txn *t)
 {
-	for (int side = 0; side < 2; side++) {
-		struct key k;
-		enum vs_err err;
+	p->f[0].o.ctime_ns = fs_now(p->r->fs);
+	record_txn_put(t, p->f[0].id, &p->f[0].o, &p->raw);
+}
 
-		key_u64_name(&k, KEY_XATTR, p->id[side], name);
-		err = keyspace_find(p->fs->keys, &k, &p->xattr[side]);
-		if (err == VS_ERR_NOENT)
-			p->xattr[side].len = 0;
-		else if (err)
-			return err;
+enum vs_err restore_txn_narrow(struct restore *r, struct txn *t, uint64_t live, uint64_t copy)
+{
+	struct pair p = {.r = r, .f = {{.id = live}, {.id = copy}}};
+	struct object *now = &p.f[0].o, *then = &p.f[1].o;
+	const enum vs_err err = load(&p);
+	uint32_t allowed = now->uid == then->uid ? then->mode : 0;
+
+	/* Without bits for the group, the kernel ignores an ACL. */
+	if (((now->flags | then->flags) & OBJECT_HAS_ACL) || now->gid != then->gid)
+		allowed &= S_IRWXU;
+	if (!err && p.access_differs && (now->mode & PERMISSIONS & ~allowed)) {
+		now->mode &= ~PERMISSIONS | allowed;
+		txn_put_live(&p, t);
 	}
-	*differ = bytes_cmp(pair_value(&p->xattr[0]), pair_value(&p->xattr[1])) != 0;
-	return VS_OK;
+	return err;
 }
 
 /* A restore must not bring back what was revoked, lift a block, or let objects expire. */
@@ -49,72 +66,42 @@ static bool stays_live(const struct pair *p, struct bytes key)
 	return key_makes_public(key) || key_is_xattr(key, VFS_XATTR_MARK) ||
 	       key_is_xattr(key, VFS_XATTR_ACCESS_BLOCK) ||
 	       key_is_xattr(key, VFS_XATTR_LIFECYCLE) || key_is_xattr(key, VERSIONING_XATTR) ||
-	       (p->lacks_settings && bytes_starts(key_name(key), bytes_text(SETTINGS)));
+	       (p->r->lacks_settings && bytes_starts(key_name(key), bytes_text(SETTINGS)));
 }
 
-static bool has_same_access(const struct pair *p)
+/* The caller puts the live record. */
+static enum vs_err VS_MUST_USE txn_copy_xattr(struct pair *p, struct txn *t, struct bytes name)
 {
-	return p->live.mode == p->copy.mode && p->live.uid == p->copy.uid &&
-	       p->live.gid == p->copy.gid;
-}
-
-static void txn_put_live(struct pair *p, struct txn *t)
-{
-	p->live.ctime_ns = fs_now(p->fs);
-	record_txn_put(t, p->id[0], &p->live, &p->raw);
-}
-
-enum vs_err restore_txn_narrow(struct fs *fs, struct txn *t, uint64_t live, uint64_t copy)
-{
-	struct pair p = {.fs = fs, .id = {live, copy}};
-	bool acls_differ = false;
-	enum vs_err err = load(&p);
-	uint32_t allowed = p.copy.mode;
-
-	if (!err)
-		err = load_xattr(&p, bytes_text(ACL_ACCESS), &acls_differ);
-	if (err || (!acls_differ && has_same_access(&p)))
-		return err;
-	/* Without bits for the group, the kernel ignores an ACL. */
-	if (acls_differ || (p.live.flags & OBJECT_HAS_ACL) || p.live.gid != p.copy.gid)
-		allowed &= S_IRWXU;
-	if (p.live.uid != p.copy.uid)
-		allowed = 0;
-	if (p.live.mode & PERMISSIONS & ~allowed) {
-		p.live.mode &= ~PERMISSIONS | allowed;
-		txn_put_live(&p, t);
-	}
-	return VS_OK;
-}
-
-/* key: that of the attribute on either side. */
-static enum vs_err VS_MUST_USE txn_copy_xattr(struct pair *p, struct txn *t, struct bytes key)
-{
-	const uint32_t flag = key_is_xattr(key, ACL_ACCESS)    ? OBJECT_HAS_ACL
-			      : key_is_xattr(key, ACL_DEFAULT) ? OBJECT_HAS_DEFACL
-							       : 0;
+	const uint32_t flag = !bytes_cmp(name, bytes_text(ACL_ACCESS))    ? OBJECT_HAS_ACL
+			      : !bytes_cmp(name, bytes_text(ACL_DEFAULT)) ? OBJECT_HAS_DEFACL
+									  : 0;
+	struct key_pair xattr[2]; /* len 0: that side lacks it */
 	struct chunk_id chunk;
 	struct key k, ref;
-	bool differ = false;
-	enum vs_err err = load(p);
 
-	if (!err)
-		err = load_xattr(p, key_name(key), &differ);
-	if (err || !differ)
-		return err;
-	key_u64_name(&k, KEY_XATTR, p->id[0], key_name(key));
 	for (int side = 1; side >= 0; side--) {
-		if (!key_references(key_bytes(&k), pair_value(&p->xattr[side]), &chunk))
+		enum vs_err err;
+
+		key_u64_name(&k, KEY_XATTR, p->f[side].id, name);
+		err = keyspace_find(p->r->fs->keys, &k, &xattr[side]);
+		if (err == VS_ERR_NOENT)
+			xattr[side].len = 0;
+		else if (err)
+			return err;
+	}
+	if (!bytes_cmp(pair_value(&xattr[0]), pair_value(&xattr[1])))
+		return VS_OK;
+	for (int side = 1; side >= 0; side--) {
+		if (!key_references(key_bytes(&k), pair_value(&xattr[side]), &chunk))
 			continue;
 		key_chunk(&ref, chunk.index, chunk.data_off);
 		txn_ref(t, &ref, side ? 1 : -1);
 	}
-	if (p->xattr[1].len)
-		txn_put(t, &k, pair_value(&p->xattr[1]));
+	if (xattr[1].len)
+		txn_put(t, &k, pair_value(&xattr[1]));
 	else
 		txn_del(t, &k);
-	p->live.flags = (p->live.flags & ~flag) | (p->copy.flags & flag) | OBJECT_HAS_XATTR;
-	txn_put_live(p, t);
+	p->f[0].o.flags = (p->f[0].o.flags & ~flag) | (p->f[1].o.flags & flag) | OBJECT_HAS_XATTR;
 	return VS_OK;
 }
 
@@ -125,47 +112,74 @@ static enum vs_err copy_xattr(void *arg, struct bytes key, struct bytes value)
 	enum vs_err err;
 
 	(void)value;
-	update_begin(&u, p->fs, NULL, NULL);
-	do
-		err = stays_live(p, key) ? VS_OK : txn_copy_xattr(p, &u.txn, key);
-	while (update_again(&u, &err));
+	if (stays_live(p, key) || key_is_xattr(key, ACL_ACCESS))
+		return VS_OK;
+	update_begin(&u, p->r->fs, NULL, NULL);
+	do {
+		err = load(p);
+		if (!err && !(err = txn_copy_xattr(p, &u.txn, key_name(key))) &&
+		    !txn_is_empty(&u.txn))
+			txn_put_live(p, &u.txn);
+	} while (update_again(&u, &err));
 	return err;
 }
 
-static enum vs_err VS_MUST_USE txn_copy_fields(struct pair *p, struct txn *t)
+/* VS_ERR_BUSY: a program has made or changed it.  A directory that both have is checked by entry.
+ */
+static enum vs_err check_name(void *arg, struct snapshot_visit *v)
 {
-	const enum vs_err err = load(p);
-	const uint32_t flags = (p->live.flags ^ p->copy.flags) & OBJECT_USER_FLAGS;
+	struct pair *p = arg;
+	const struct snapshot_file *f = &v->file[0];
+	const bool is_dir = f->id && S_ISDIR(f->o.mode);
 
-	if (err || (has_same_access(p) && !flags))
+	if (v->is_hidden[0] ||
+	    (f->id && !(is_dir && v->file[1].id) && f->o.ctime_ns != p->f[1].o.ctime_ns))
+		return VS_ERR_BUSY;
+	if (is_dir && p->opens->items < CONDITIONS_MAX)
+		txn_if_value(p->opens, &f->record.key, pair_value(&f->record));
+	return ++p->names % NAMES_PER_STEP ? VS_OK : restore_step(p->r);
+}
+
+/* All that admits users changes in one step. */
+static enum vs_err VS_MUST_USE txn_copy_access(struct pair *p, struct txn *t)
+{
+	struct object *now = &p->f[0].o, *then = &p->f[1].o;
+	const struct snapshot_walk tree = {.view = {p->r->fs->keys, p->r->fs->keys},
+					   .dir = {p->f[0].id, p->f[1].id},
+					   .visit = check_name,
+					   .arg = p,
+					   .visits_hidden = true};
+	enum vs_err err = load(p);
+	const uint32_t flags = (now->flags ^ then->flags) & OBJECT_USER_FLAGS;
+
+	p->opens = t;
+	if (!err && p->access_differs && !(err = snapshot_walk(&tree)))
+		err = txn_copy_xattr(p, t, bytes_text(ACL_ACCESS));
+	if (err || (!p->access_differs && !flags))
 		return err;
-	p->live.mode = p->copy.mode;
-	p->live.uid = p->copy.uid;
-	p->live.gid = p->copy.gid;
-	p->live.flags ^= flags;
+	now->mode = then->mode;
+	now->uid = then->uid;
+	now->gid = then->gid;
+	now->flags ^= flags;
 	txn_put_live(p, t);
 	return VS_OK;
 }
 
 enum vs_err restore_attributes(struct restore *r, uint64_t live, uint64_t copy)
 {
-	struct pair p = {.fs = r->fs, .id = {live, copy}, .lacks_settings = r->lacks_settings};
-	enum staging_role role = STAGING_CHANGES;
-	enum vs_err err = staging_get_role(r->fs->keys, copy, live, &role);
+	struct pair p = {.r = r, .f = {{.id = live}, {.id = copy}}};
+	enum vs_err err = keyspace_walk_id(r->fs->keys, KEY_XATTR, live, copy_xattr, &p);
 	struct update u;
 
-	r->has_missed |= role == STAGING_OUTDATED;
-	if (err || role == STAGING_OUTDATED)
-		return err;
-	err = keyspace_walk_id(r->fs->keys, KEY_XATTR, live, copy_xattr, &p);
 	if (!err)
 		err = keyspace_walk_id(r->fs->keys, KEY_XATTR, copy, copy_xattr, &p);
 	if (!err) {
 		update_begin(&u, r->fs, NULL, NULL);
 		do
-			err = txn_copy_fields(&p, &u.txn);
+			err = txn_copy_access(&p, &u.txn);
 		while (update_again(&u, &err));
 	}
-	/* A program has removed the directory since. */
-	return err == VS_ERR_NOENT ? VS_OK : err;
+	r->has_missed |= err == VS_ERR_BUSY;
+	/* A program may have removed the directory since. */
+	return err == VS_ERR_NOENT || err == VS_ERR_BUSY ? VS_OK : err;
 }

@@ -9,6 +9,7 @@ struct sweep {
 	struct fs *fs;
 	const struct vs_progress *progress;
 	uint64_t removed;
+	uint64_t volume; /* of vfs_restore_check_idle */
 };
 
 /* A program may still be working in the copy.  What it holds up is left for the next sweep. */
@@ -50,15 +51,6 @@ static enum vs_err remove_dir(void *arg, uint64_t parent, struct bytes name, uin
 	return count_removal(w, err);
 }
 
-enum vs_err restore_seal_replaced(struct fs *fs, uint64_t top, const struct object *o,
-				  const struct vs_progress *progress)
-{
-	/* A confined client can change this record. */
-	return o->rdev && !dir_check_same_volume(fs, top, o->rdev)
-		       ? restore_seal(fs, o->rdev, progress)
-		       : VS_OK;
-}
-
 /* VS_ERR_EXIST: a restore has to be finished from that directory. */
 static enum vs_err require_no_record(struct fs *fs, uint64_t top)
 {
@@ -78,20 +70,17 @@ enum vs_err vfs_restore_discard(struct fs *fs, uint64_t top, const struct vs_pro
 					      .tag = top,
 					      .visit = remove_file,
 					      .leave = remove_dir,
-					      .arg = &(struct sweep){fs, progress, 0},
+					      .arg = &(struct sweep){fs, progress, 0, 0},
 					      .visits_hidden = true};
-	struct object_raw raw;
-	struct object o;
 	enum vs_err err = staging_revoke(fs->keys, top);
 
 	/* Only now, when its holder can no longer write one. */
 	if (!err)
 		err = require_no_record(fs, top);
 	if (!err)
-		err = object_get(fs->keys, top, &raw, &o);
-	if (err)
-		return err == VS_ERR_NOENT || err == VS_ERR_EXIST ? VS_OK : err;
-	err = restore_seal_replaced(fs, top, &o, progress);
+		err = restore_seal(fs, top, progress, &(uint64_t){0});
+	if (err == VS_ERR_NOENT || err == VS_ERR_EXIST)
+		return VS_OK;
 	if (!err)
 		err = snapshot_walk(&removal);
 	if (!err)
@@ -105,14 +94,9 @@ bool restore_is_in_use(struct fs *fs, const struct staging_mark *mark, uint64_t 
 	       !keyspace_has_expired(fs->keys, EXPIRY_STAGING, mark->top, mark->used_ns, within_ns);
 }
 
-struct idle_check {
-	struct fs *fs;
-	uint64_t volume;
-};
-
 static enum vs_err check_mark(void *arg, const struct staging_mark *mark)
 {
-	const struct idle_check *c = arg;
+	const struct sweep *c = arg;
 	uint64_t volume;
 	const enum vs_err err = volume_of(c->fs->keys, mark->top, &volume);
 
@@ -123,7 +107,7 @@ static enum vs_err check_mark(void *arg, const struct staging_mark *mark)
 
 enum vs_err vfs_restore_check_idle(struct fs *fs, uint64_t volume)
 {
-	return staging_list(fs->keys, check_mark, &(struct idle_check){fs, volume});
+	return staging_list(fs->keys, check_mark, &(struct sweep){.fs = fs, .volume = volume});
 }
 
 static enum vs_err sweep_mark(void *arg, const struct staging_mark *mark)
@@ -140,5 +124,5 @@ static enum vs_err sweep_mark(void *arg, const struct staging_mark *mark)
 
 enum vs_err restore_discard_abandoned(struct fs *fs, const struct vs_progress *progress)
 {
-	return staging_list(fs->keys, sweep_mark, &(struct sweep){fs, progress, 0});
+	return staging_list(fs->keys, sweep_mark, &(struct sweep){fs, progress, 0, 0});
 }

@@ -19,22 +19,17 @@
 #define STEPS_MAX 1024u  /* more than any transaction holds */
 #define STRICT_ROUNDS 4u /* attempts that fail if a directory has changed at all */
 
-struct entry_name {
-	uint16_t len;
-	char text[KEY_NAME_MAX];
-};
-
 /* A directory that both trees have. */
 struct level {
 	uint64_t live, copy;
-	uint64_t mirror;        /* stands for it in /.recovered; 0: none yet */
-	struct entry_name name; /* in the level above */
+	uint64_t mirror;      /* stands for it in /.recovered; 0: none yet */
+	struct vfs_name name; /* in the level above */
 };
 
 /* The walk has passed that name of levels[depth]. */
 struct position {
 	size_t depth;
-	struct entry_name last;
+	struct vfs_name last;
 	bool is_clearing, is_complete;
 };
 
@@ -43,6 +38,9 @@ struct exchange {
 	struct keyspace *keys;
 	struct level *levels;
 	size_t levels_cap;
+	uint64_t mirror; /* of the first level that is in the volume of the copy */
+	uint64_t *made;  /* directories of /.recovered that may have stayed empty */
+	size_t made_count, made_cap;
 	struct position done; /* by the transactions so far */
 	/* The transaction under construction. */
 	struct txn txn;
@@ -51,36 +49,20 @@ struct exchange {
 	uint32_t steps, steps_max, rounds;
 	bool replaces;
 	uint32_t finished_count;
-	struct {
-		uint64_t live, copy;
-	} finished[STEPS_MAX];
+	uint64_t finished[STEPS_MAX][2]; /* live directories and their copies */
 };
 
-static struct bytes name_bytes(const struct entry_name *name)
+static struct bytes name_bytes(const struct vfs_name *name)
 {
 	return bytes_of(name->text, name->len);
 }
 
-static void name_set(struct entry_name *name, struct bytes text)
-{
-	vs_assert(text.len <= sizeof name->text);
-	memcpy(name->text, text.p, text.len);
-	name->len = (uint16_t)text.len;
-}
-
-static void begin_txn(const struct restore *r, struct txn *t)
-{
-	txn_reset(t);
-	staging_txn_check(&r->staging, t);
-	if (r->whole)
-		staging_txn_check(r->whole, t);
-}
-
-/* t is from begin_txn.  is_all: it leaves nothing for after a crash. */
+/* is_all: t leaves nothing for after a crash. */
 static enum vs_err VS_MUST_USE propose(struct restore *r, struct txn *t, bool is_all)
 {
 	const bool records = !is_all && !r->is_recorded && restore_may_record(r->fs);
 	struct txn_result outcome = {.failed_item = UINT32_MAX};
+	uint32_t first_check;
 	enum vs_err err;
 
 	if (records)
@@ -99,25 +81,16 @@ static enum vs_err VS_MUST_USE propose(struct restore *r, struct txn *t, bool is
 								   .volume = r->part + 1});
 	if (restore_may_record(r->fs))
 		restore_record_txn_note_change(t);
+	first_check = t->items;
+	staging_txn_check(&r->staging, t);
+	if (r->whole)
+		staging_txn_check(r->whole, t);
 	err = txn_is_empty(t) ? VS_OK : keyspace_propose(r->fs->keys, t, &outcome);
 	r->is_recorded |= records && !err;
-	return err == VS_ERR_COND && outcome.failed_item < (r->whole ? 2u : 1u) ? VS_ERR_STALE
-										: err;
-}
-
-/* For as long as the directory has entries of both versions. */
-static enum vs_err VS_MUST_USE narrow_access(struct restore *r, uint64_t live, uint64_t copy)
-{
-	struct txn t;
-	enum vs_err err;
-
-	txn_init(&t);
-	begin_txn(r, &t);
-	err = restore_txn_narrow(r->fs, &t, live, copy);
-	if (!err && !txn_is_empty(&t) && !(err = propose(r, &t, false)))
-		vfs_changed(r->fs, live, bytes_of("", 0), 0);
-	txn_fini(&t);
-	return err == VS_ERR_NOENT ? VS_ERR_COND : err;
+	return err == VS_ERR_COND && outcome.failed_item >= first_check &&
+			       outcome.failed_item < t->items
+		       ? VS_ERR_STALE
+		       : err;
 }
 
 /* --- directories of /.recovered --- */
@@ -127,7 +100,7 @@ static bool has_mirror(const struct exchange *x, size_t depth)
 {
 	const uint64_t mirror = x->levels[depth].mirror;
 
-	return mirror && !object_get(x->keys, mirror, &(struct object_raw){0}, &(struct object){0});
+	return mirror && !object_get(x->keys, mirror, NULL, &(struct object){0});
 }
 
 /* The first level that is in the volume of the copy. */
@@ -146,7 +119,7 @@ static enum vs_err VS_MUST_USE make_top_mirror(struct exchange *x)
 	char time_name[OBJECT_TIME_NAME_MAX] = "";
 	struct object_entry e;
 	const enum vs_err err =
-		object_recover_dirs(x->keys, path, top->live, time_name, &r->mirror);
+		object_recover_dirs(x->keys, path, top->live, time_name, &x->mirror);
 
 	snprintf(r->result.recovered, sizeof r->result.recovered, "%.*s%s.recovered%s/%s",
 		 (int)volume.len, (const char *)volume.p, volume.len ? "/" : "",
@@ -155,7 +128,7 @@ static enum vs_err VS_MUST_USE make_top_mirror(struct exchange *x)
 			 ? ""
 			 : ".veristore",
 		 time_name);
-	top->mirror = r->mirror;
+	top->mirror = x->mirror;
 	return err;
 }
 
@@ -163,7 +136,7 @@ static enum vs_err VS_MUST_USE make_top_mirror(struct exchange *x)
 static enum vs_err VS_MUST_USE give_up_mirrors(struct exchange *x)
 {
 	for (size_t depth = 0; depth < x->levels_cap; depth++)
-		x->levels[depth].mirror = 0;
+		x->levels[depth].mirror = x->mirror = 0;
 	return VS_ERR_COND;
 }
 
@@ -186,7 +159,26 @@ static enum vs_err VS_MUST_USE make_mirrors(struct exchange *x)
 					    &mirror);
 		below->mirror = err ? 0 : mirror;
 	}
+	if (!array_reserve(x->made, x->made_cap, x->made_count + 1))
+		return VS_ERR_NOMEM;
+	if (!err)
+		x->made[x->made_count++] = x->levels[depth].mirror;
 	return err == VS_ERR_EXIST ? give_up_mirrors(x) : err;
+}
+
+/* For as long as the directory has entries of both versions.  Its mirror gets the present mode. */
+static enum vs_err VS_MUST_USE narrow_access(struct exchange *x, uint64_t live, uint64_t copy)
+{
+	struct txn t;
+	enum vs_err err;
+
+	txn_init(&t);
+	err = restore_txn_narrow(x->r, &t, live, copy);
+	if (!err && !txn_is_empty(&t) && !(err = make_mirrors(x)) &&
+	    !(err = propose(x->r, &t, false)))
+		vfs_changed(x->r->fs, live, bytes_of("", 0), 0);
+	txn_fini(&t);
+	return err == VS_ERR_NOENT ? VS_ERR_COND : err;
 }
 
 /* --- one entry --- */
@@ -199,7 +191,7 @@ static enum vs_err VS_MUST_USE keep_replaced(struct exchange *x, struct bytes na
 
 	if (!err && !x->replaces) {
 		key_u64(&top, KEY_OBJECT, x->r->staging.top);
-		txn_max(&x->txn, &top, OBJECT_OFF_RDEV, (int64_t)x->r->mirror);
+		txn_max(&x->txn, &top, OBJECT_OFF_RDEV, (int64_t)x->mirror);
 		err = object_txn_seal_begin(x->keys, &x->txn, id);
 	}
 	if (err)
@@ -280,28 +272,26 @@ static enum vs_err VS_MUST_USE descend(struct exchange *x, const struct object_e
 	object_txn_if_entry(&x->txn, x->in.to, name_bytes(&x->next.last), live);
 	if (err || !array_reserve(x->levels, x->levels_cap, x->next.depth + 2))
 		return err ? err : VS_ERR_NOMEM;
-	x->levels[x->next.depth + 1] = (struct level){live->object, copy, 0, x->next.last};
+	x->levels[x->next.depth + 1] =
+		(struct level){live->object, copy, x->next.depth < top_depth(x) ? x->mirror : 0,
+			       x->next.last};
 	x->next = (struct position){.depth = x->next.depth + 1, .is_clearing = !is_marked};
 	begin_moves(x);
-	/* First, so that /.recovered keeps the present permissions. */
-	err = make_mirrors(x);
-	if (!err)
-		err = narrow_access(x->r, live->object, copy);
+	err = narrow_access(x, live->object, copy);
 	return err ? err : require_unchanged(x, live->object);
 }
 
 static enum vs_err VS_MUST_USE ascend(struct exchange *x)
 {
 	const struct level *l = &x->levels[x->next.depth];
-	struct object_raw raw;
 	struct object copy;
 	struct key k;
 	enum vs_err err = end_moves(x);
 
 	if (!err)
-		err = object_get(x->keys, l->copy, &raw, &copy);
+		err = object_get(x->keys, l->copy, NULL, &copy);
 	if (!err)
-		err = object_get(x->keys, l->live, &raw, &(struct object){0});
+		err = object_get(x->keys, l->live, NULL, &(struct object){0});
 	if (err)
 		return err == VS_ERR_NOENT ? VS_ERR_NOTDIR : err;
 	key_u64(&k, KEY_OBJECT, l->live);
@@ -311,8 +301,8 @@ static enum vs_err VS_MUST_USE ascend(struct exchange *x)
 	/* As a rename does, this dates the directory and all that is below it. */
 	txn_max(&x->txn, &k, OBJECT_OFF_RDEV, (int64_t)keyspace_date_ns(x->keys));
 	txn_add(&x->txn, &k, OBJECT_OFF_CHANGE, 1);
-	x->finished[x->finished_count].live = l->live;
-	x->finished[x->finished_count++].copy = l->copy;
+	x->finished[x->finished_count][0] = l->live;
+	x->finished[x->finished_count++][1] = l->copy;
 	x->next.last = l->name;
 	x->next.depth--;
 	begin_moves(x);
@@ -322,28 +312,22 @@ static enum vs_err VS_MUST_USE ascend(struct exchange *x)
 /* --- the walk --- */
 
 /* Advance *name to the next entry of dir.  VS_ERR_END. */
-static enum vs_err VS_MUST_USE advance(struct keyspace *keys, uint64_t dir, struct entry_name *name)
+static enum vs_err VS_MUST_USE advance(struct fs *fs, uint64_t dir, struct vfs_name *name)
 {
-	struct key prefix, k;
-	enum vs_err err;
+	char after[KEY_NAME_MAX + 1] = "";
 
-	key_u64(&prefix, KEY_ENTRY, dir);
-	key_u64_name(&k, KEY_ENTRY, dir, name_bytes(name));
-	key_advance(&k);
-	err = object_first_key(keys, &prefix, &k);
-	if (!err)
-		name_set(name, key_name(key_bytes(&k)));
-	return err;
+	memcpy(after, name->text, name->len);
+	return files_next_name(fs, dir, bytes_of(after, name->len + 1u), name);
 }
 
 /* The next name of the present level that has to change.  VS_ERR_END. */
-static enum vs_err VS_MUST_USE find_next_name(struct exchange *x, struct entry_name *out)
+static enum vs_err VS_MUST_USE find_next_name(struct exchange *x, struct vfs_name *out)
 {
 	const struct level *l = &x->levels[x->next.depth];
 
 	*out = x->next.last;
 	while (x->next.is_clearing) {
-		enum vs_err err = advance(x->keys, l->live, out);
+		enum vs_err err = advance(x->r->fs, l->live, out);
 
 		if (!err)
 			err = object_lookup(x->keys, l->copy, name_bytes(out),
@@ -356,7 +340,7 @@ static enum vs_err VS_MUST_USE find_next_name(struct exchange *x, struct entry_n
 			x->next.last.len = out->len = 0;
 		}
 	}
-	return advance(x->keys, l->copy, out);
+	return advance(x->r->fs, l->copy, out);
 }
 
 static enum vs_err VS_MUST_USE look_up(const struct exchange *x, uint64_t dir, struct bytes name,
@@ -407,7 +391,7 @@ static enum vs_err VS_MUST_USE take_step(struct exchange *x, size_t *lowest_dept
 {
 	struct object_entry live = {0}, copy = {0};
 	struct restore *r = x->r;
-	struct entry_name name;
+	struct vfs_name name;
 	enum staging_role role = STAGING_COMPLETE;
 	enum vs_err err = find_next_name(x, &name);
 
@@ -444,12 +428,12 @@ static enum vs_err VS_MUST_USE take_step(struct exchange *x, size_t *lowest_dept
 static enum vs_err VS_MUST_USE build(struct exchange *x)
 {
 	size_t lowest_depth = x->done.depth;
-	enum vs_err err = object_get(x->keys, x->levels[x->done.depth].live,
-				     &(struct object_raw){0}, &(struct object){0});
+	enum vs_err err =
+		object_get(x->keys, x->levels[x->done.depth].live, NULL, &(struct object){0});
 
 	if (err)
 		return err == VS_ERR_NOENT ? VS_ERR_NOTDIR : err;
-	begin_txn(x->r, &x->txn);
+	txn_reset(&x->txn);
 	x->next = x->done;
 	x->finished_count = 0;
 	x->replaces = false;
@@ -475,9 +459,9 @@ static enum vs_err VS_MUST_USE finish_directories(struct exchange *x)
 {
 	enum vs_err err = VS_OK;
 
-	begin_txn(x->r, &x->txn);
+	txn_reset(&x->txn);
 	for (uint32_t n = 0; n < x->finished_count && !err; n++) {
-		const uint64_t live = x->finished[n].live, copy = x->finished[n].copy;
+		const uint64_t live = x->finished[n][0], copy = x->finished[n][1];
 
 		err = restore_attributes(x->r, live, copy);
 		vfs_changed(x->r->fs, live, bytes_of("", 0), 0);
@@ -507,7 +491,7 @@ static enum vs_err VS_MUST_USE exchange_some(struct exchange *x)
 		return err;
 	tell_kernel(x);
 	x->done = x->next;
-	result->replaced = x->r->mirror != 0;
+	result->replaced |= x->replaces;
 	err = finish_directories(x);
 	result->partial = err || !x->done.is_complete;
 	return err;
@@ -531,11 +515,14 @@ enum vs_err restore_exchange(struct restore *r)
 	txn_init(&x->txn);
 	err = staging_get_role(x->keys, r->staging.copies, r->dir, &role);
 	x->done.is_clearing = !r->name.len && role == STAGING_COMPLETE;
-	/* Only a sweep may interrupt it, because the next one goes on. */
 	while (!err && !(err = exchange_some(x)) && !x->done.is_complete)
-		err = staging_step(&r->staging) || !r->is_resumed ? staging_renew(&r->staging)
-								  : VS_ERR_INTR;
+		err = restore_step(r);
+	while (err != VS_ERR_NO_QUORUM && x->made_count)
+		object_remove_empty_recovered_dirs(x->keys, x->made[--x->made_count], false);
+	if (!r->result.replaced)
+		*r->result.recovered = 0;
 	txn_fini(&x->txn);
+	free(x->made);
 	free(x->levels);
 	free(x);
 	return err;

@@ -34,12 +34,22 @@ void restore_record_txn_put(struct txn *t, const struct restore_record *r)
 	txn_put(t, &k, bytes_of(value, w.len));
 }
 
-static enum vs_err decode(const struct key_pair *pair, struct restore_record *out)
+enum vs_err restore_record_next(struct keyspace *keys, uint64_t top, struct key_pair *pair,
+				struct restore_record *out)
 {
-	struct reader r = reader_of(pair_value(pair).p, pair->len);
-	const uint8_t version = reader_u8(&r);
+	struct key prefix, first;
+	struct reader r;
 	uint16_t above_len;
+	enum vs_err err;
 
+	key_text(&prefix, KEY_SYSTEM, bytes_text(PREFIX));
+	restore_record_key(&first, top + 1);
+	err = keyspace_first(keys, &prefix, &first, pair);
+	if (err)
+		return err;
+	r = reader_of(pair->value, pair->len);
+	if (reader_u8(&r) != VERSION)
+		return VS_ERR_CORRUPT_VALUE;
 	out->top = get_be64(pair->key.b + pair->key.len - 8);
 	out->lacks_settings = reader_u8(&r);
 	out->snapshot = reader_le64(&r);
@@ -49,21 +59,8 @@ static enum vs_err decode(const struct key_pair *pair, struct restore_record *ou
 	above_len = reader_le16(&r);
 	out->above = bytes_of(reader_take(&r, above_len), above_len);
 	out->rest = bytes_of(r.p + r.off, r.len - r.off);
-	return r.bad || version != VERSION || restore_record_path(out).len > RESTORE_PATH_MAX
-		       ? VS_ERR_CORRUPT_VALUE
-		       : VS_OK;
-}
-
-enum vs_err restore_record_next(struct keyspace *keys, uint64_t top, struct key_pair *pair,
-				struct restore_record *out)
-{
-	struct key prefix, first;
-	enum vs_err err;
-
-	key_text(&prefix, KEY_SYSTEM, bytes_text(PREFIX));
-	restore_record_key(&first, top + 1);
-	err = keyspace_first(keys, &prefix, &first, pair);
-	return err ? err : decode(pair, out);
+	return r.bad || restore_record_path(out).len > RESTORE_PATH_MAX ? VS_ERR_CORRUPT_VALUE
+									: VS_OK;
 }
 
 struct bytes restore_record_path(const struct restore_record *r)
@@ -71,48 +68,27 @@ struct bytes restore_record_path(const struct restore_record *r)
 	return bytes_of(r->above.p, r->above.len + r->rest.len);
 }
 
-/* It finishes t. */
-static enum vs_err propose_deletion(struct keyspace *keys, struct txn *t, uint64_t top)
+enum vs_err restore_record_end(struct keyspace *keys, uint64_t top, const struct staging *own)
 {
-	struct txn_result result;
 	struct key k;
+	struct txn t;
 	enum vs_err err;
 
+	txn_init(&t);
+	key_u64(&k, KEY_STAGING, top);
+	if (own) {
+		staging_txn_check(own, &t);
+	} else if (staging_get(keys, top, &(struct staging_mark){0}) != VS_ERR_NOENT) {
+		/* In one step, so that its holder cannot write it again. */
+		txn_if_present(&t, &k);
+		txn_put(&t, &k, bytes_of("", 0));
+	}
 	restore_record_key(&k, top);
-	txn_del(t, &k);
-	t->use_reserve = true;
-	err = keyspace_propose(keys, t, &result);
-	txn_fini(t);
-	return err;
-}
-
-enum vs_err restore_record_end(const struct staging *g)
-{
-	struct txn t;
-	enum vs_err err;
-
-	txn_init(&t);
-	staging_txn_check(g, &t);
-	err = propose_deletion(g->live, &t, g->top);
+	txn_del(&t, &k);
+	t.use_reserve = true;
+	err = keyspace_propose(keys, &t, &(struct txn_result){0});
+	txn_fini(&t);
 	return err == VS_ERR_COND ? VS_ERR_STALE : err;
-}
-
-enum vs_err restore_record_cancel(struct keyspace *keys, uint64_t top)
-{
-	struct key mark;
-	struct txn t;
-	enum vs_err err;
-
-	/* In one step, so that its holder cannot write it again. */
-	key_u64(&mark, KEY_STAGING, top);
-	txn_init(&t);
-	txn_if_present(&t, &mark);
-	txn_put(&t, &mark, bytes_of("", 0));
-	err = propose_deletion(keys, &t, top);
-	if (err != VS_ERR_COND)
-		return err;
-	txn_init(&t);
-	return propose_deletion(keys, &t, top);
 }
 
 void restore_record_txn_note_change(struct txn *t)

@@ -37,10 +37,12 @@ enum vs_err VS_MUST_USE restore_record_next(struct keyspace *keys, uint64_t top,
 /* The path from the root. */
 struct bytes restore_record_path(const struct restore_record *r);
 
-/* Delete the record of g, if there is one.  VS_ERR_STALE: another session has taken over. */
-enum vs_err VS_MUST_USE restore_record_end(const struct staging *g);
-/* Delete it whoever holds it, and release its directory. */
-enum vs_err VS_MUST_USE restore_record_cancel(struct keyspace *keys, uint64_t top);
+/*
+ * Delete the record, if there is one.  VS_ERR_STALE: another session has taken `own` over.  Without
+ * `own`, delete it whoever holds it, and release its directory.
+ */
+enum vs_err VS_MUST_USE restore_record_end(struct keyspace *keys, uint64_t top,
+					   const struct staging *own);
 
 void restore_record_txn_note_change(struct txn *t);
 /* *out differs after each such transaction. */

@@ -269,6 +269,7 @@ static void a_deep_tree_is_kept_sealed_and_evicted(void **state)
 
 static void the_stored_lifetime_of_a_member_applies(void **state)
 {
+	const uint64_t top = make_dir(&w, OBJECT_ROOT, "top"), snapshot = take("s");
 	struct restore_result result;
 	struct txn_result done;
 	uint32_t upload_s = 1;
@@ -277,8 +278,8 @@ static void the_stored_lifetime_of_a_member_applies(void **state)
 	struct txn t;
 
 	(void)state;
-	make_dir(&w, OBJECT_ROOT, "top");
-	OK(vfs_restore(w.fs, take("s"), nm("top"), NULL, &result));
+	make_dir(&w, top, "replaced");
+	OK(vfs_restore(w.fs, snapshot, nm("top"), NULL, &result));
 	objects = after_gc().objects;
 	key_set(&k, FIXTURE_BYTES(LIFETIME_1_KEY));
 	txn_init(&t);

@@ -323,10 +323,161 @@ static void a_restore_takes_few_entries(void **state)
 	world_free(&w);
 }
 
+static uint64_t secret_dir;
+
+/* It acts once, when the restore has passed the first subdirectory, but not their parent. */
+static bool add_a_secret(void *is_added, uint64_t done, uint64_t total)
+{
+	(void)done;
+	(void)total;
+	if (!*(bool *)is_added && holds(subdir(0, 0), false)) {
+		assert_int_equal(attr_of(&w, id_of(&w, OBJECT_ROOT, tops[0])).mode & 0777, 0700);
+		env_mem_advance(w.env, 1000);
+		make_file(&w, secret_dir, "0secret", "text");
+		*(bool *)is_added = true;
+	}
+	return true;
+}
+
+static bool add_a_secret_and_cut(void *is_added, uint64_t done, uint64_t total)
+{
+	(void)add_a_secret(is_added, done, total);
+	if (*(bool *)is_added) {
+		OK(fs_sync(w.fs));
+		env_mem_fail_at(w.env, 1, ENV_MEM_FAIL_POWER);
+	}
+	return true;
+}
+
+/* The file is in the directory or below it, and the restore runs through or is resumed. */
+static void a_directory_is_not_opened_over_a_new_file(void **state)
+{
+	(void)state;
+	for (uint32_t n = 0; n < 4; n++) {
+		const uint64_t snapshot = build(1), top = id_of(&w, OBJECT_ROOT, tops[0]);
+		const bool is_cut = n & 2;
+		bool is_added = false;
+		const struct vs_progress progress = {is_cut ? add_a_secret_and_cut : add_a_secret,
+						     &is_added};
+		struct restore_result result;
+		enum vs_err err;
+
+		secret_dir = n & 1 ? subdir(0, 0) : top;
+		err = vfs_restore(w.fs, snapshot, nm(tops[0]), &progress, &result);
+		if (is_cut) {
+			env_mem_power_off(w.env);
+			world_revive(&w, ENV_MEM_KEEP);
+			err = vfs_restore_sweep(w.fs, NULL);
+		}
+		assert_true(id_of(&w, secret_dir, "0secret"));
+		assert_int_equal(attr_of(&w, top).mode & 0777, 0700);
+		assert_int_equal(err, VS_ERR_BUSY);
+		finish();
+		OK(vfs_restore(w.fs, snapshot, nm(tops[0]), NULL, &result));
+		assert_true(all_hold(1, false) && !id_of(&w, secret_dir, "0secret"));
+		world_free(&w);
+	}
+}
+
+static void a_copy_that_a_program_has_written_opens_its_directory(void **state)
+{
+	const struct vfs_setattr opened = {.set = VFS_SET_MODE, .mode = 0777};
+	uint64_t holder, copy, file;
+
+	(void)state;
+	(void)build(1);
+	holder = make_dir(&w, make_dir(&w, OBJECT_ROOT, "private"), "holder");
+	copy = make_dir(&w, holder, tops[0]);
+	env_mem_advance(w.env, 1000);
+	file = make_file(&w, make_dir(&w, copy, "dir"), "file", "text");
+	env_mem_advance(w.env, 1000);
+	OK(vfs_setattr(w.fs, &w.c, copy, &opened, &(struct vfs_attr){0}));
+	OK(vfs_replace(w.fs, nm(tops[0]), &(struct restore_copy){holder, nm("private")}, NULL,
+		       &(struct restore_result){0}));
+	copy = id_of(&w, OBJECT_ROOT, tops[0]);
+	assert_int_equal(attr_of(&w, copy).mode & 0777, 0777);
+	assert_int_equal(id_of(&w, id_of(&w, copy, "dir"), "file"), file);
+	finish();
+	world_free(&w);
+}
+
+static enum vs_err count_recovered(void *count, struct snapshot_visit *v)
+{
+	assert_true(!S_ISDIR(v->file[0].o.mode) || v->file[0].o.entries);
+	++*(uint32_t *)count;
+	return VS_OK;
+}
+
+/* The names in the .recovered of a volume.  None is an empty directory. */
+static uint32_t recovered_names(uint64_t volume)
+{
+	uint32_t count = 0;
+
+	OK(snapshot_walk(&(struct snapshot_walk){.view = {store_keyspace(w.store)},
+						 .dir = {volume + OBJECT_RECOVERED_ROOT},
+						 .visit = count_recovered,
+						 .arg = &count}));
+	return count;
+}
+
+static void only_what_is_replaced_gets_directories_in_recovered(void **state)
+{
+	const struct vfs_setattr opened = {.set = VFS_SET_MODE, .mode = 0777};
+	const uint64_t snapshot = build(3), volume = id_of(&w, OBJECT_ROOT, tops[1]);
+	struct snapshot_record empty;
+	struct restore_result result;
+	uint64_t dir;
+
+	(void)state;
+	OK(vfs_restore(w.fs, snapshot, nm(tops[1]), NULL, &result));
+	assert_true(result.replaced);
+	assert_int_equal(recovered_names(volume), 3 * (1 + NAMES * 2 / 3));
+	dir = make_dir(&w, volume, "empty");
+	for (uint32_t n = 0; n < NAMES; n++) /* so that equal files are kept */
+		make_dir(&w, dir, number(n));
+	OK(snapshot_create(w.store, 0, nm("empty"), SNAPSHOT_MANUAL, true, &empty));
+	for (uint32_t round = 0; round < 2; round++) {
+		OK(vfs_restore(w.fs, empty.id, nm(tops[1]), NULL, &result));
+		assert_false(result.replaced || *result.recovered);
+		assert_int_equal(recovered_names(volume), 3 * (1 + NAMES * 2 / 3));
+		OK(vfs_setattr(w.fs, &w.c, dir, &opened, &(struct vfs_attr){0}));
+	}
+	world_free(&w);
+}
+
+/* A walk reports every 1,024 names, and has no total. */
+static bool count_walk(void *walks, uint64_t done, uint64_t total)
+{
+	*(uint32_t *)walks += !total && done > 1000;
+	return true;
+}
+
+static void the_check_of_all_volumes_compares_no_files(void **state)
+{
+	uint32_t walks[2] = {0};
+	struct snapshot_record snapshot;
+
+	(void)state;
+	(void)build(2);
+	for (uint32_t n = NAMES; n < 1100; n++)
+		make_file(&w, subdir(1, 0), number(n), "text");
+	OK(snapshot_create(w.store, 0, nm("large"), SNAPSHOT_MANUAL, true, &snapshot));
+	for (size_t i = 0; i < 2; i++)
+		OK(vfs_restore(w.fs, snapshot.id, nm(i ? "/" : tops[1]),
+			       &(struct vs_progress){count_walk, &walks[i]},
+			       &(struct restore_result){0}));
+	assert_int_equal(walks[1], walks[0] + 1);
+	world_free(&w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_restore_takes_few_entries),
+		cmocka_unit_test(a_directory_is_not_opened_over_a_new_file),
+		cmocka_unit_test(a_copy_that_a_program_has_written_opens_its_directory),
+		cmocka_unit_test(only_what_is_replaced_gets_directories_in_recovered),
+		cmocka_unit_test(the_check_of_all_volumes_compares_no_files),
 		cmocka_unit_test(a_finished_directory_is_left_alone),
 		cmocka_unit_test(no_part_is_repeated),
 		cmocka_unit_test(a_directory_is_finished),

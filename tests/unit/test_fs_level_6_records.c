@@ -86,6 +86,7 @@ static void an_unfinished_restore_is_read(void **state)
 {
 	struct restore_record r;
 	struct key_pair pair;
+	struct txn t;
 
 	(void)state;
 	PUT(RESTORE_1);
@@ -98,6 +99,13 @@ static void an_unfinished_restore_is_read(void **state)
 	assert_int_equal(r.copies, 5);
 	assert_int_equal(bytes_cmp(r.above, bytes_text("up")), 0);
 	assert_int_equal(bytes_cmp(r.rest, bytes_text("/to")), 0);
+	/* And it is still written so. */
+	txn_init(&t);
+	restore_record_txn_put(&t, &r);
+	OK(keyspace_propose(keys, &t, &(struct txn_result){0}));
+	txn_fini(&t);
+	OK(restore_record_next(keys, 0, &pair, &r));
+	assert_int_equal(bytes_cmp(pair_value(&pair), FIXTURE_BYTES(RESTORE_1_VALUE)), 0);
 }
 
 static bool keep_body(void *out, uint32_t to, uint16_t kind, uint64_t token,

@@ -202,8 +202,8 @@ static void sweep_restores(struct maintenance *k, struct fs *fs)
 
 	if (err == VS_ERR_BUSY && vfs_restore_find_unfinished(fs, 0, path, sizeof path))
 		logfile(LOG_ID_RESTORE_FAILED,
-			"a resumed restore has left out a directory that was moved or given other "
-			"permissions meanwhile; restore again");
+			"a resumed restore has left out a directory that was moved or changed "
+			"meanwhile; restore again");
 	if (!err || err == VS_ERR_INTR || err == VS_ERR_NO_QUORUM ||
 	    vfs_restore_find_unfinished(fs, 0, path, sizeof path))
 		return;

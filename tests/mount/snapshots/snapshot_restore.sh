@@ -27,9 +27,12 @@ vs_expect 0 'is in .recovered/' on_terminal "$MNT/project" yes 'monday src'
 vs_expect 0 restored on_terminal "$MNT/project" no '--yes monday src'
 vs_expect 0 restored on_terminal "$MNT" no 'monday src'
 vs_expect 0 restored on_terminal "$MNT/project" no "monday $MNT/src"
+! grep -q replaced "$T/out" || fail "it names a place for nothing: $(cat "$T/out")"
+[ -z "$(find "$MNT/.recovered/" -empty)" ] || fail ".recovered has empty directories"
 
 # The way to a replaced tree is no more open than the way to the original.
 chmod 700 "$MNT/project"
+touch "$MNT/project/src/later"
 vs_expect 0 '' vs_admin snapshot restore monday project/src --json
 [ "$(stat -c %a "$MNT/$(jq -r .recovered "$T/out")/project")" = 700 ] || fail "a parent's mode is lost"
 
