@@ -90,9 +90,6 @@ void fs_local_stats(struct fs *fs, struct fs_stats *out);
 /* In a draft or in the queue.  Does not block. */
 bool fs_has_unsaved_data(struct fs *fs);
 
-/* Whether a write of one more chunk would be refused.  Does not block. */
-bool fs_is_full(struct fs *fs);
-
 /* What the kernel asked for; counted by the mount. */
 struct opstats *fs_ops(struct fs *fs);
 

@@ -38,8 +38,7 @@ bool save_run(struct fs *fs);
  */
 enum vs_err VS_MUST_USE save_all(struct fs *fs, uint64_t volume);
 
-/* VS_ERR_NOMEM. */
-enum vs_err VS_MUST_USE sweeper_start(struct fs *fs);
-void sweeper_stop(struct fs *fs);
+/* The step of the sweeper's worker. */
+uint32_t sweeper_step(void *arg, bool timed_out);
 
 #endif

@@ -9,7 +9,6 @@
  * takes only a few of those files.
  */
 #include "fs/background/background.h"
-#include "fs/coherence/coherence.h"
 #include "fs/coherence/lock_cache.h"
 #include "fs/coherence/lock_loss.h"
 #include "fs/coherence/orphan.h"
@@ -222,7 +221,7 @@ static void sweep(struct fs *fs)
 	}
 }
 
-static uint32_t sweeper_step(void *arg, bool timed_out)
+uint32_t sweeper_step(void *arg, bool timed_out)
 {
 	struct fs *fs = arg;
 	uint32_t wait_ms;
@@ -238,23 +237,4 @@ static uint32_t sweeper_step(void *arg, bool timed_out)
 		fs->background->swept_ms = fs_now_ms(fs);
 	}
 	return reference_resync(fs) ? 0 : wait_ms;
-}
-
-enum vs_err sweeper_start(struct fs *fs)
-{
-	enum vs_err err;
-
-	if (!fs->is_shared)
-		return VS_OK;
-	fs->background->swept_ms = fs_now_ms(fs);
-	err = worker_start(&fs->sweeper, sweeper_step, fs);
-	if (!err)
-		coherence_watch(fs, true);
-	return err;
-}
-
-void sweeper_stop(struct fs *fs)
-{
-	if (worker_stop(&fs->sweeper))
-		coherence_watch(fs, false);
 }

@@ -8,26 +8,6 @@ static bool is_member(const void *call, uint32_t gid)
 	return attr_in_group(call, gid);
 }
 
-enum vs_err access_load_acl(struct fs *fs, uint64_t id, const char *name, struct acl *out)
-{
-	uint8_t value[ACL_BYTES_MAX];
-	size_t len;
-	const enum vs_err err = vfs_getxattr(fs, id, bytes_text(name), value, sizeof value, &len);
-
-	return err ? err : acl_decode(bytes_of(value, len), out);
-}
-
-/* VS_ERR_NODATA: there is none. */
-static enum vs_err VS_MUST_USE check_acl(struct fs *fs, const struct vfs_call *c,
-					 const struct vfs_attr *a, uint32_t access)
-{
-	const struct acl_user user = {c->uid, is_member, c};
-	struct acl acl;
-	const enum vs_err err = access_load_acl(fs, a->id, ACL_ACCESS, &acl);
-
-	return err || acl_permits(&acl, &user, a->gid, access) ? err : VS_ERR_ACCES;
-}
-
 enum vs_err vfs_access(struct fs *fs, const struct vfs_call *c, const struct vfs_attr *a,
 		       uint32_t access)
 {
@@ -39,10 +19,12 @@ enum vs_err vfs_access(struct fs *fs, const struct vfs_call *c, const struct vfs
 		return VS_OK;
 	/* Linux ignores an ACL whose mask is empty. */
 	if (a->id && c->uid != a->uid && (a->mode & S_IRWXG)) {
-		enum vs_err err = check_acl(fs, c, a, access);
+		const struct acl_user user = {c->uid, is_member, c};
+		struct acl acl;
+		const enum vs_err err = access_load_acl(fs, a->id, ACL_ACCESS, &acl);
 
 		if (err != VS_ERR_NODATA)
-			return err;
+			return err || acl_permits(&acl, &user, a->gid, access) ? err : VS_ERR_ACCES;
 	}
 	return (granted & access) == access ? VS_OK : VS_ERR_ACCES;
 }

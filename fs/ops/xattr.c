@@ -171,15 +171,13 @@ enum vs_err files_each_header(struct fs *fs, uint64_t id, vfs_header_fn *each, v
 
 /* --- ACLs */
 
-static enum vs_err VS_MUST_USE acl_load(struct fs *fs, uint64_t id, const char *name, struct acl *a)
+enum vs_err access_load_acl(struct fs *fs, uint64_t id, const char *name, struct acl *out)
 {
-	uint8_t b[ACL_BYTES_MAX];
+	uint8_t value[ACL_BYTES_MAX];
 	size_t len;
-	enum vs_err err = object_xattr_get(fs->keys, id, bytes_text(name), b, sizeof b, &len);
+	const enum vs_err err = vfs_getxattr(fs, id, bytes_text(name), value, sizeof value, &len);
 
-	if (!err && len > sizeof b)
-		err = VS_ERR_CORRUPT_VALUE;
-	return err ? err : acl_decode(bytes_of(b, len), a);
+	return err ? err : acl_decode(bytes_of(value, len), out);
 }
 
 static enum vs_err VS_MUST_USE acl_store(struct fs *fs, struct txn *t, uint64_t id,
@@ -202,7 +200,7 @@ enum vs_err xattr_inherit(struct fs *fs, struct txn *t, uint64_t dir, const stru
 		o->mode = (o->mode & ~(umask & 0777)) | granted;
 		return VS_OK;
 	}
-	err = acl_load(fs, dir, ACL_DEFAULT, &a);
+	err = access_load_acl(fs, dir, ACL_DEFAULT, &a);
 	if (err)
 		return err == VS_ERR_NODATA ? VS_ERR_COND : err;
 	if (S_ISDIR(o->mode)) {
@@ -227,9 +225,9 @@ enum vs_err xattr_txn_copy_acl(struct fs *fs, struct txn *t, uint64_t from, uint
 
 	if (!from)
 		return object_txn_xattr(fs->keys, t, to, bytes_text(ACL_ACCESS), bytes_of(NULL, 0));
-	err = acl_load(fs, from, ACL_ACCESS, &a);
+	err = access_load_acl(fs, from, ACL_ACCESS, &a);
 	if (err)
-		return err == VS_ERR_NODATA ? VS_ERR_COND : err;
+		return err == VS_ERR_NODATA || err == VS_ERR_NOENT ? VS_ERR_COND : err;
 	acl_chmod(&a, mode);
 	return acl_store(fs, t, to, ACL_ACCESS, &a);
 }
@@ -238,16 +236,15 @@ enum vs_err xattr_txn_copy_acl(struct fs *fs, struct txn *t, uint64_t from, uint
 
 /* VS_ERR_NODATA: there is none. */
 static enum vs_err VS_MUST_USE value_len(struct fs *fs, uint64_t id, const struct object *o,
-					 const char *name, size_t *len)
+					 struct bytes name, size_t *len)
 {
-	return may_have(bytes_text(name), o)
-		       ? object_xattr_get(fs->keys, id, bytes_text(name), &(uint8_t){0}, 0, len)
-		       : VS_ERR_NODATA;
+	return may_have(name, o) ? object_xattr_get(fs->keys, id, name, &(uint8_t){0}, 0, len)
+				 : VS_ERR_NODATA;
 }
 
 enum vs_err xattr_find_caps(struct fs *fs, uint64_t id, const struct object *o, bool *found)
 {
-	const enum vs_err err = value_len(fs, id, o, XATTR_CAPS, &(size_t){0});
+	const enum vs_err err = value_len(fs, id, o, bytes_text(XATTR_CAPS), &(size_t){0});
 
 	*found = !err;
 	return err == VS_ERR_NODATA ? VS_OK : err;
@@ -256,12 +253,12 @@ enum vs_err xattr_find_caps(struct fs *fs, uint64_t id, const struct object *o, 
 enum vs_err xattr_txn_adopt_dir(struct fs *fs, struct txn *t, uint64_t id, const struct object *o)
 {
 	size_t len;
-	enum vs_err err = value_len(fs, id, o, VFS_XATTR_MADE, &len);
+	enum vs_err err = value_len(fs, id, o, bytes_text(VFS_XATTR_MADE), &len);
 
 	if (err)
 		return err == VS_ERR_NODATA ? VS_OK : err;
 	/* An unknown digest shows that no mkdir has taken its key. */
-	err = value_len(fs, id, o, VFS_XATTR_DIGEST, &len);
+	err = value_len(fs, id, o, bytes_text(VFS_XATTR_DIGEST), &len);
 	if (err == VS_ERR_NODATA)
 		err = object_txn_xattr(fs->keys, t, id, bytes_text(VFS_XATTR_DIGEST),
 				       bytes_of("", 1));
@@ -275,7 +272,7 @@ enum vs_err xattr_txn_drop_description(struct fs *fs, struct txn *t, struct inod
 {
 	const struct draft *d = inode_draft(i);
 	size_t len;
-	enum vs_err err = value_len(fs, i->id, o, VFS_XATTR_DIGEST, &len);
+	enum vs_err err = value_len(fs, i->id, o, bytes_text(VFS_XATTR_DIGEST), &len);
 
 	/* A program such as tar sets the attributes of a content before it writes that. */
 	if (!err || !d || !d->changed || i->only_reserved)
@@ -435,12 +432,10 @@ static enum vs_err VS_MUST_USE change_build(struct fs *fs, struct vfs_call *c, s
 					    struct bytes name, struct bytes value, uint32_t flags,
 					    struct txn *t)
 {
-	bool acl = is(name, ACL_ACCESS) || is(name, ACL_DEFAULT), present = false;
+	bool acl = is(name, ACL_ACCESS) || is(name, ACL_DEFAULT), present;
 	bool may_skip = !value.p && cache_is_current(fs, i->id);
-	uint8_t b[8];
 	struct object_raw raw;
 	struct object o;
-	size_t len;
 	enum vs_err err = record_get(fs, i->id, &raw, &o);
 
 	if (!err)
@@ -453,12 +448,10 @@ static enum vs_err VS_MUST_USE change_build(struct fs *fs, struct vfs_call *c, s
 		return VS_ERR_PERM;
 	if (value.p && c->of_program && !is_copyable(name, &o))
 		return VS_OK; /* an error would make cp fail */
-	if (may_have(name, &o)) {
-		err = object_xattr_get(fs->keys, i->id, name, b, sizeof b, &len);
-		if (err && err != VS_ERR_NODATA)
-			return err;
-		present = !err;
-	}
+	err = value_len(fs, i->id, &o, name, &(size_t){0});
+	if (err && err != VS_ERR_NODATA)
+		return err;
+	present = !err;
 	if (value.p && (flags & VFS_XATTR_CREATE) && present)
 		return VS_ERR_EXIST;
 	/* rsync -X removes what it has listed, and its earlier changes may have removed this. */

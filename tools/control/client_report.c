@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <time.h>
 
-/* Unlike fs_is_full this reads no key, which would wait for a member. */
+/* Unlike space_is_full this reads no key, which would wait for a member. */
 static bool is_full(struct replica *r, const struct fs_stats *fs)
 {
 	struct replica_space space;

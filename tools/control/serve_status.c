@@ -8,6 +8,7 @@
 #include "engine/store/store_files.h"
 #include "fs/fuse/mount.h"
 #include "fs/record/record.h"
+#include "fs/record/space.h"
 #include "fs/snapshot/restore.h"
 #include "tools/common/mountinfo.h"
 #include "tools/common/version.h"
@@ -117,7 +118,7 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 				       .has_lost_queue = s->fs.has_lost_queue,
 				       .commit_error = s->fs.last_error,
 				       .full = !c->never_writable && !s->tier.writable &&
-					       fs_is_full(c->fs),
+					       space_is_full(c->fs),
 				       .tier = &s->tier,
 				       .backups = &s->backups,
 				       .read_only = c->read_only,
