@@ -9,8 +9,6 @@
 #include "fs/ops/vfs.h"
 #include "fs/ops/writeback.h"
 #include "fs/record/delegation.h"
-#include "fs/record/space.h"
-#include "fs/state/audience.h"
 
 uint32_t files_begin_serving(struct fs *fs)
 {
@@ -25,11 +23,6 @@ void files_end_serving(struct fs *fs, uint32_t slot)
 struct replica *files_replica(const struct fs *fs)
 {
 	return fs_config(fs)->replica;
-}
-
-uint64_t files_mono_ns(void)
-{
-	return clock_mono_ns();
 }
 
 enum vs_err files_catch_up(struct fs *fs)
@@ -58,11 +51,6 @@ enum vs_err files_former_access(struct fs *fs, uint64_t id, struct files_attr *o
 	if (!err)
 		*out = (struct files_attr){.mode = a.mode, .uid = a.uid, .gid = a.gid};
 	return err;
-}
-
-void files_intersect_audience(struct audience *audience, struct bytes other)
-{
-	audience_intersect(audience, other);
 }
 
 /* --- the writers on mounts; the log names them all, so no other mount is asked --- */
@@ -135,75 +123,23 @@ enum vs_err files_collect_since(struct fs *fs, uint64_t id, uint64_t change)
 
 /* --- content --- */
 
-enum vs_err files_open(struct fs *fs, const struct files_user *user, uint64_t id,
-		       struct vfs_handle **out)
+enum vs_err files_open(struct fs *fs, struct vfs_call *c, uint64_t id, struct vfs_handle **out)
 {
-	struct vfs_call c = vfs_call_of(user);
-
-	return vfs_open(fs, &c, id, VFS_OPEN_NOATIME | VFS_OPEN_COMMITTED, out);
+	return vfs_open(fs, c, id, VFS_OPEN_NOATIME | VFS_OPEN_COMMITTED, out);
 }
 
-enum vs_err files_open_temporary(struct fs *fs, const struct files_user *user, uint64_t dir,
-				 uint32_t mode, struct vfs_handle **out)
+enum vs_err files_open_temporary(struct fs *fs, struct vfs_call *c, uint64_t dir, uint32_t mode,
+				 struct vfs_handle **out)
 {
-	struct vfs_call c = vfs_call_of(user);
-
-	return vfs_tmpfile(fs, &c, dir, mode, VFS_OPEN_WRITE | VFS_OPEN_NOATIME, out,
+	return vfs_tmpfile(fs, c, dir, mode, VFS_OPEN_WRITE | VFS_OPEN_NOATIME, out,
 			   &(struct vfs_attr){0});
-}
-
-enum vs_err files_await_space(struct fs *fs, size_t len)
-{
-	return space_check(fs, len);
-}
-
-enum vs_err files_write(struct fs *fs, const struct files_user *user, struct vfs_handle *h,
-			uint64_t off, struct bytes data)
-{
-	struct vfs_call c = vfs_call_of(user);
-
-	return vfs_write(fs, &c, h, off, data.p, data.len, false);
-}
-
-enum vs_err files_set_xattr(struct fs *fs, const struct files_user *user, struct vfs_handle *h,
-			    struct bytes name, struct bytes value)
-{
-	struct vfs_call c = vfs_call_of(user);
-
-	return vfs_setxattr(fs, &c, vfs_handle_id(h), name, value, 0);
 }
 
 /* --- changing names and attributes --- */
 
-enum vs_err files_place(struct fs *fs, const struct files_user *user, struct vfs_placement *p)
-{
-	struct vfs_call c = vfs_call_of(user);
-
-	return vfs_place(fs, &c, p);
-}
-
-enum vs_err files_remove(struct fs *fs, const struct files_user *user, uint64_t dir,
-			 struct bytes name, bool is_dir, struct vfs_condition condition,
-			 uint64_t *removed)
-{
-	struct vfs_call c = vfs_call_of(user);
-
-	return vfs_remove_if(fs, &c, dir, name, is_dir, condition, removed);
-}
-
-enum vs_err files_set_mtime(struct fs *fs, const struct files_user *user, uint64_t id,
-			    int64_t mtime_ns)
+enum vs_err files_set_mtime(struct fs *fs, struct vfs_call *c, uint64_t id, int64_t mtime_ns)
 {
 	const struct vfs_setattr touch = {.set = VFS_SET_MTIME, .mtime_ns = mtime_ns};
-	struct vfs_call c = vfs_call_of(user);
 
-	return vfs_setattr(fs, &c, id, &touch, &(struct vfs_attr){0});
-}
-
-enum vs_err files_remove_xattr(struct fs *fs, const struct files_user *user, uint64_t id,
-			       struct bytes name)
-{
-	struct vfs_call c = vfs_call_of(user);
-
-	return vfs_removexattr(fs, &c, id, name);
+	return vfs_setattr(fs, c, id, &touch, &(struct vfs_attr){0});
 }

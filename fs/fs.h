@@ -53,9 +53,6 @@ enum vs_err VS_MUST_USE fs_sync_mounts(struct fs *fs, char culprit[REPLICA_MOUNT
 /* Store what readers see of a volume's open files, or with 0 of all (V32), before a snapshot. */
 enum vs_err VS_MUST_USE fs_save_mounts(struct fs *fs, uint64_t volume,
 				       char culprit[REPLICA_MOUNT_NAME_MAX]);
-/* VS_ERR_LOCKED: another mount has its root in the volume, or a file of it open. */
-enum vs_err VS_MUST_USE fs_find_volume_user(struct fs *fs, uint64_t volume,
-					    char culprit[REPLICA_MOUNT_NAME_MAX]);
 /* This mount shows that directory as its root. */
 void fs_set_root(struct fs *fs, uint64_t id);
 

@@ -20,6 +20,7 @@
 #include "engine/object/object_date.h"
 
 struct fs;
+struct ledger_entry;
 struct replica;
 struct vfs_handle; /* an open file */
 
@@ -60,9 +61,8 @@ void fs_leave(struct fs *fs);
 /* A request waits for the calls between these two.  Health reports it if they take too long. */
 uint32_t files_begin_serving(struct fs *fs);
 void files_end_serving(struct fs *fs, uint32_t slot);
-/* These two may be called at any time. */
+/* This may be called at any time. */
 struct replica *files_replica(const struct fs *fs);
-uint64_t files_mono_ns(void);
 /* Whether a change can expect an answer.  Does not block. */
 bool fs_has_leader(struct fs *fs);
 /* Wait until reads show everything that any node had committed before the call (P4). */
@@ -117,22 +117,34 @@ enum vs_err VS_MUST_USE files_each_header(struct fs *fs, uint64_t id, vfs_header
 
 /* --- permissions, as Linux checks them; uid 0 has all --- */
 
-struct files_user {
+/* Who asks, and what comes of it.  A user without a kernel sets only its ids and callbacks. */
+struct vfs_call {
 	uint32_t uid, gid, umask;
-	/* Whether gid is one of the user's other groups.  NULL: there are none. */
+	uint32_t thread, view; /* of a kernel's request; else 0.  view: alias.h */
+	bool of_program;       /* on the mount, so it may be acting under one of its locks */
+	bool closes;           /* it is the flush of a descriptor */
+	bool kill_priv;        /* in: the caller may not keep suid and sgid of what it changes */
+	bool killed;    /* out: it lost them, which a kernel that caches the mode has to hear */
+	uint64_t index; /* out: last log index of this operation; 0 when it changed nothing */
+	/* Whether gid is a supplementary group of the caller; NULL: it has none. */
 	bool (*in_group)(void *caller, uint32_t gid);
-	/* Asked after a conflict.  True: fail with VS_ERR_TIMEOUT instead of retrying.  May be
+	/* Asked after a conflict.  True: do not try again, but fail with VS_ERR_TIMEOUT.  May be
 	 * NULL. */
 	bool (*has_given_up)(void *caller);
 	void *caller;
+	/* Of a write that a later worker may inherit: its enum ledger_progress.  Or NULL. */
+	_Atomic uint8_t *progress;
+	uint64_t request;              /* the kernel's number of it; or 0 */
+	struct ledger_entry *decision; /* on a supervised client (decision.h); or NULL */
+	bool commit_decides; /* a commit of the file's draft is its decisive transaction */
 };
 
 enum vfs_access { VFS_MAY_SEARCH = 1, VFS_MAY_WRITE = 2, VFS_MAY_READ = 4 };
 /* Check the mode, and the ACL unless the id is 0.  VS_ERR_ACCES. */
-enum vs_err VS_MUST_USE files_check_access(struct fs *fs, const struct files_user *user,
+enum vs_err VS_MUST_USE files_check_access(struct fs *fs, const struct vfs_call *c,
 					   const struct files_attr *a, uint32_t access);
 /* Check that the user may add a name to dir, or take one from `entry`.  VS_ERR_ACCES, _PERM. */
-enum vs_err VS_MUST_USE files_check_rename(struct fs *fs, const struct files_user *user,
+enum vs_err VS_MUST_USE files_check_rename(struct fs *fs, const struct vfs_call *c,
 					   const struct files_attr *dir,
 					   const struct files_attr *entry);
 /*
@@ -159,7 +171,7 @@ static inline struct bytes audience_bytes(const struct audience *a)
  */
 enum vs_err VS_MUST_USE files_restrict_audience(struct fs *fs, const struct files_attr *a,
 						uint32_t access, struct audience *audience);
-void files_intersect_audience(struct audience *audience, struct bytes other);
+void audience_intersect(struct audience *audience, struct bytes other);
 
 /* --- the writers on mounts; do not call these from the check of a condition --- */
 
@@ -178,31 +190,32 @@ bool files_prepare_removal(struct fs *fs, uint64_t id);
 /* --- content --- */
 
 /* Open the committed version.  Reads see later commits, so compare the attributes afterwards. */
-enum vs_err VS_MUST_USE files_open(struct fs *fs, const struct files_user *user, uint64_t id,
+enum vs_err VS_MUST_USE files_open(struct fs *fs, struct vfs_call *c, uint64_t id,
 				   struct vfs_handle **out);
-/* Create a file without a name, for files_place.  It ends with this node's session. */
-enum vs_err VS_MUST_USE files_open_temporary(struct fs *fs, const struct files_user *user,
-					     uint64_t dir, uint32_t mode, struct vfs_handle **out);
+/* Create a file without a name, for vfs_place.  It ends with this node's session. */
+enum vs_err VS_MUST_USE files_open_temporary(struct fs *fs, struct vfs_call *c, uint64_t dir,
+					     uint32_t mode, struct vfs_handle **out);
 /* What is still dirty when the last handle goes is committed. */
 void vfs_release(struct fs *fs, struct vfs_handle *h);
 /* *got is less than len only at the end of the file. */
 enum vs_err VS_MUST_USE vfs_read(struct fs *fs, struct vfs_handle *h, uint64_t off, void *buf,
 				 size_t len, size_t *got);
 /* Wait until there is space for len more bytes, which the tier may have to make.  VS_ERR_NOSPC. */
-enum vs_err VS_MUST_USE files_await_space(struct fs *fs, size_t len);
+enum vs_err VS_MUST_USE space_check(struct fs *fs, uint64_t len);
 /* Whether the volume of dir has room for a file of len bytes in place of file `old`, or 0. */
 enum vs_err VS_MUST_USE files_check_quota(struct fs *fs, uint64_t dir, uint64_t old, uint64_t len);
-/* The next three change a temporary file. */
-enum vs_err VS_MUST_USE files_write(struct fs *fs, const struct files_user *user,
-				    struct vfs_handle *h, uint64_t off, struct bytes data);
+/*
+ * Write all of buf.  place: the offset counts even on an append handle (the
+ * kernel writes back a mapped page).  VS_ERR_FBIG, VS_ERR_NOSPC.
+ */
+enum vs_err VS_MUST_USE vfs_write(struct fs *fs, struct vfs_call *c, struct vfs_handle *h,
+				  uint64_t off, const void *buf, size_t len, bool place);
 /* Append a range of `from` to `to`, whose size is to_off, sharing the chunks.  *done may be short.
  */
-enum vs_err VS_MUST_USE files_share(struct fs *fs, const struct files_user *user,
-				    struct vfs_handle *from, uint64_t off, uint64_t len,
-				    struct vfs_handle *to, uint64_t to_off, uint64_t *done);
-enum vs_err VS_MUST_USE files_set_xattr(struct fs *fs, const struct files_user *user,
-					struct vfs_handle *h, struct bytes name,
-					struct bytes value);
+enum vs_err VS_MUST_USE files_share(struct fs *fs, struct vfs_call *c, struct vfs_handle *from,
+				    uint64_t off, uint64_t len, struct vfs_handle *to,
+				    uint64_t to_off, uint64_t *done);
+uint64_t vfs_handle_id(const struct vfs_handle *h);
 
 /* --- changing names and attributes; the caller checks the permissions --- */
 
@@ -261,9 +274,9 @@ struct vfs_placement {
 	struct bytes data; /* the content, at most a chunk */
 	const struct vfs_xattr *xattrs;
 	uint32_t xattr_count;
-	struct bytes obsolete;     /* if not empty: see files_place */
-	bool keeps_file;           /* there is no content: see files_place */
-	bool has_user_data;        /* in the xattrs of a directory: see files_place */
+	struct bytes obsolete;     /* if not empty: see vfs_place */
+	bool keeps_file;           /* there is no content: see vfs_place */
+	bool has_user_data;        /* in the xattrs of a directory: see vfs_place */
 	struct vfs_xattr new_dirs; /* if it has a name: each directory that is created gets it */
 	struct vfs_mode_change mode_change; /* it overrides the umask, and a mode that is kept */
 	struct vfs_xattr
@@ -292,13 +305,12 @@ struct vfs_placement {
  * user data would go to a directory that is readable against the caller's umask or beyond the
  * audience.  VS_ERR_XDEV: the file was made in another volume.
  */
-enum vs_err VS_MUST_USE files_place(struct fs *fs, const struct files_user *user,
-				    struct vfs_placement *p);
+enum vs_err VS_MUST_USE vfs_place(struct fs *fs, struct vfs_call *c, struct vfs_placement *p);
 
 /* unlink or rmdir with a condition, which is not called for a free name. */
-enum vs_err VS_MUST_USE files_remove(struct fs *fs, const struct files_user *user, uint64_t dir,
-				     struct bytes name, bool is_dir, struct vfs_condition condition,
-				     uint64_t *removed);
+enum vs_err VS_MUST_USE vfs_remove_if(struct fs *fs, struct vfs_call *c, uint64_t dir,
+				      struct bytes name, bool is_dir,
+				      struct vfs_condition condition, uint64_t *removed);
 
 #define VFS_REMOVALS_MAX 64u
 
@@ -312,29 +324,31 @@ struct vfs_removal {
 };
 /*
  * Remove names in one transaction.  Their ids ascend.  Those that are refused, have changed or do
- * not fit are not done, which is no error; files_remove decides about them.
+ * not fit are not done, which is no error; vfs_remove_if decides about them.
  */
-enum vs_err VS_MUST_USE files_remove_many(struct fs *fs, const struct files_user *user,
+enum vs_err VS_MUST_USE files_remove_many(struct fs *fs, struct vfs_call *c,
 					  struct vfs_removal *const *names, uint32_t count);
 
 /* Set or remove an xattr of id.  VS_ERR_CHANGED: /top/below does not lead to it. */
-enum vs_err VS_MUST_USE files_change_xattr_at(struct fs *fs, const struct files_user *user,
-					      uint64_t id, struct bytes top, struct bytes below,
+enum vs_err VS_MUST_USE files_change_xattr_at(struct fs *fs, struct vfs_call *c, uint64_t id,
+					      struct bytes top, struct bytes below,
 					      struct vfs_xattr x);
 /* The same for its mode.  VS_ERR_PERM: the user is not the owner. */
-enum vs_err VS_MUST_USE files_change_mode_at(struct fs *fs, const struct files_user *user,
-					     uint64_t id, struct bytes top, struct bytes below,
+enum vs_err VS_MUST_USE files_change_mode_at(struct fs *fs, struct vfs_call *c, uint64_t id,
+					     struct bytes top, struct bytes below,
 					     struct vfs_mode_change change);
 
 /* Create directory id, which is OBJECT_HIDDEN_ROOT plus a volume and which no mount shows, unless
  * it exists. */
-enum vs_err VS_MUST_USE files_make_hidden_root(struct fs *fs, const struct files_user *user,
-					       uint64_t id);
-/* These two have no condition, so they are for what lies below that directory. */
-enum vs_err VS_MUST_USE files_set_mtime(struct fs *fs, const struct files_user *user, uint64_t id,
+enum vs_err VS_MUST_USE files_make_hidden_root(struct fs *fs, struct vfs_call *c, uint64_t id);
+/* These have no condition, so they are for what lies below that directory, or has no name. */
+enum vs_err VS_MUST_USE files_set_mtime(struct fs *fs, struct vfs_call *c, uint64_t id,
 					int64_t mtime_ns);
-enum vs_err VS_MUST_USE files_remove_xattr(struct fs *fs, const struct files_user *user,
-					   uint64_t id, struct bytes name);
+/* VS_ERR_EXIST, _NODATA, _NOTSUP, _PERM, _TOOBIG, _INVAL (malformed ACL). */
+enum vs_err VS_MUST_USE vfs_setxattr(struct fs *fs, struct vfs_call *c, uint64_t id,
+				     struct bytes name, struct bytes value, uint32_t flags);
+enum vs_err VS_MUST_USE vfs_removexattr(struct fs *fs, struct vfs_call *c, uint64_t id,
+					struct bytes name);
 
 /*
  * Whether any mount may have directory id as a bind mount or working directory (V35).  It asks

@@ -21,7 +21,7 @@ enum vs_err vfs_access(struct fs *fs, const struct vfs_call *c, const struct vfs
 	if (a->id && c->uid != a->uid && (a->mode & S_IRWXG)) {
 		const struct acl_user user = {c->uid, is_member, c};
 		struct acl acl;
-		const enum vs_err err = access_load_acl(fs, a->id, ACL_ACCESS, &acl);
+		const enum vs_err err = xattr_load_acl(fs, a->id, ACL_ACCESS, &acl);
 
 		if (err != VS_ERR_NODATA)
 			return err || acl_permits(&acl, &user, a->gid, access) ? err : VS_ERR_ACCES;
@@ -29,32 +29,31 @@ enum vs_err vfs_access(struct fs *fs, const struct vfs_call *c, const struct vfs
 	return (granted & access) == access ? VS_OK : VS_ERR_ACCES;
 }
 
-enum vs_err files_check_access(struct fs *fs, const struct files_user *user,
-			       const struct files_attr *a, uint32_t access)
+enum vs_err files_check_access(struct fs *fs, const struct vfs_call *c, const struct files_attr *a,
+			       uint32_t access)
 {
 	const struct vfs_attr object = {.id = a->id, .mode = a->mode, .uid = a->uid, .gid = a->gid};
-	const struct vfs_call c = vfs_call_of(user);
 
-	return vfs_access(fs, &c, &object, access);
+	return vfs_access(fs, c, &object, access);
 }
 
-enum vs_err files_check_rename(struct fs *fs, const struct files_user *user,
+enum vs_err files_check_rename(struct fs *fs, const struct vfs_call *c,
 			       const struct files_attr *dir, const struct files_attr *entry)
 {
-	enum vs_err err = files_check_access(fs, user, dir, VFS_MAY_WRITE | VFS_MAY_SEARCH);
+	enum vs_err err = files_check_access(fs, c, dir, VFS_MAY_WRITE | VFS_MAY_SEARCH);
 
 	if (!err && (dir->flags & OBJECT_IMMUTABLE))
 		return VS_ERR_PERM;
 	if (err || !entry || !(dir->mode & S_ISVTX))
 		return err;
-	return !user->uid || user->uid == dir->uid || user->uid == entry->uid ? VS_OK : VS_ERR_PERM;
+	return !c->uid || c->uid == dir->uid || c->uid == entry->uid ? VS_OK : VS_ERR_PERM;
 }
 
 enum vs_err files_restrict_audience(struct fs *fs, const struct files_attr *a, uint32_t access,
 				    struct audience *audience)
 {
 	struct acl acl;
-	const enum vs_err err = access_load_acl(fs, a->id, ACL_ACCESS, &acl);
+	const enum vs_err err = xattr_load_acl(fs, a->id, ACL_ACCESS, &acl);
 
 	if (err && err != VS_ERR_NODATA)
 		return err;

@@ -119,6 +119,10 @@ void attr_after_permissions(struct fs *fs, struct inode *i);
 /* Change o->mode; the caller stores o.  VS_ERR_PERM: that would change another user's object. */
 enum vs_err VS_MUST_USE attr_txn_change_mode(struct update *u, uint64_t id, struct object *o,
 					     struct vfs_mode_change change);
+struct acl;
+/* name is ACL_ACCESS or ACL_DEFAULT.  VS_ERR_NODATA: there is none. */
+enum vs_err VS_MUST_USE xattr_load_acl(struct fs *fs, uint64_t id, const char *name,
+				       struct acl *out);
 /* ACL of a new object in a directory: sets o's mode and flags, adds xattrs to t. */
 enum vs_err VS_MUST_USE xattr_inherit(struct fs *fs, struct txn *t, uint64_t dir,
 				      const struct object *dir_o, uint64_t id, uint32_t umask,
@@ -142,12 +146,5 @@ enum vs_err VS_MUST_USE xattr_txn_drop_description(struct fs *fs, struct txn *t,
 /* --- committed.c --- */
 
 struct files_attr committed_attr(const struct object *o, uint64_t id);
-
-/* --- access.c --- */
-
-struct acl;
-/* name is ACL_ACCESS or ACL_DEFAULT.  VS_ERR_NODATA: there is none. */
-enum vs_err VS_MUST_USE access_load_acl(struct fs *fs, uint64_t id, const char *name,
-					struct acl *out);
 
 #endif

@@ -202,10 +202,9 @@ static bool txn_one_of_many(struct fs *fs, struct txn *t, const struct vfs_remov
 	return fits;
 }
 
-enum vs_err files_remove_many(struct fs *fs, const struct files_user *user,
-			      struct vfs_removal *const *names, uint32_t count)
+enum vs_err files_remove_many(struct fs *fs, struct vfs_call *c, struct vfs_removal *const *names,
+			      uint32_t count)
 {
-	struct vfs_call c = vfs_call_of(user);
 	struct inode *inodes[VFS_REMOVALS_MAX] = {NULL};
 	struct object records[VFS_REMOVALS_MAX] = {{0}};
 	struct update u;
@@ -216,7 +215,7 @@ enum vs_err files_remove_many(struct fs *fs, const struct files_user *user,
 		if ((n && names[n]->id == names[n - 1]->id) ||
 		    inode_take(&fs->table, names[n]->id, &inodes[n]))
 			inodes[n] = NULL;
-	update_begin(&u, fs, &c, NULL);
+	update_begin(&u, fs, c, NULL);
 	do {
 		err = VS_OK;
 		for (uint32_t n = 0; n < count; n++)

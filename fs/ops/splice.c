@@ -55,11 +55,9 @@ static enum vs_err VS_MUST_USE txn_splice(struct update *u, uint64_t from, uint6
 	return err;
 }
 
-enum vs_err files_share(struct fs *fs, const struct files_user *user, struct vfs_handle *from,
-			uint64_t off, uint64_t len, struct vfs_handle *to, uint64_t to_off,
-			uint64_t *done)
+enum vs_err files_share(struct fs *fs, struct vfs_call *c, struct vfs_handle *from, uint64_t off,
+			uint64_t len, struct vfs_handle *to, uint64_t to_off, uint64_t *done)
 {
-	struct vfs_call c = vfs_call_of(user);
 	struct update u;
 	enum vs_err err = off % OBJECT_BLOCK == to_off % OBJECT_BLOCK
 				  ? VS_ERR_NOTSUP
@@ -68,9 +66,9 @@ enum vs_err files_share(struct fs *fs, const struct files_user *user, struct vfs
 	*done = len;
 	if (!err) {
 		inode_claim(&fs->table, to->inode);
-		update_begin(&u, fs, &c, to->inode);
+		update_begin(&u, fs, c, to->inode);
 		do {
-			err = handle_is_lost(to) ? VS_ERR_LOST : commit_all(fs, to->inode, &c);
+			err = handle_is_lost(to) ? VS_ERR_LOST : commit_all(fs, to->inode, c);
 			if (!err)
 				err = txn_splice(&u, from->inode->id, off, done);
 		} while (update_again(&u, &err));
@@ -78,5 +76,5 @@ enum vs_err files_share(struct fs *fs, const struct files_user *user, struct vfs
 	}
 	if (err)
 		*done = 0;
-	return err == VS_ERR_NOTSUP ? vfs_copy(fs, &c, from, off, to, to_off, len, done) : err;
+	return err == VS_ERR_NOTSUP ? vfs_copy(fs, c, from, off, to, to_off, len, done) : err;
 }

@@ -126,11 +126,6 @@ enum vfs_xattr_flags {
 /* Names with a final NUL each, likewise.  trusted.* only when privileged. */
 enum vs_err VS_MUST_USE vfs_listxattr(struct fs *fs, uint64_t id, bool privileged, void *buf,
 				      size_t cap, size_t *len);
-/* VS_ERR_EXIST, _NODATA, _NOTSUP, _PERM, _TOOBIG, _INVAL (malformed ACL). */
-enum vs_err VS_MUST_USE vfs_setxattr(struct fs *fs, struct vfs_call *c, uint64_t id,
-				     struct bytes name, struct bytes value, uint32_t flags);
-enum vs_err VS_MUST_USE vfs_removexattr(struct fs *fs, struct vfs_call *c, uint64_t id,
-					struct bytes name);
 
 /* --- files (open.c, file.c, copy.c) */
 
@@ -160,12 +155,6 @@ enum vs_err VS_MUST_USE vfs_open_existing(struct fs *fs, struct vfs_call *c, uin
  */
 void vfs_forget(struct fs *fs, uint64_t id);
 
-/*
- * Write all of buf.  place: the offset counts even on an append handle (the
- * kernel writes back a mapped page).  VS_ERR_FBIG, VS_ERR_NOSPC.
- */
-enum vs_err VS_MUST_USE vfs_write(struct fs *fs, struct vfs_call *c, struct vfs_handle *h,
-				  uint64_t off, const void *buf, size_t len, bool place);
 /*
  * As write(2), with this write's own VFS_OPEN_APPEND and VFS_OPEN_SYNC in place of the handle's.
  * *written may be short.  After LEDGER_WRITTEN it only brings the kernel's pages up to date.
@@ -208,23 +197,8 @@ enum vs_err VS_MUST_USE vfs_copy(struct fs *fs, struct vfs_call *c, struct vfs_h
  */
 enum vs_err VS_MUST_USE vfs_catch_up(struct fs *fs, struct vfs_handle *h, bool waits);
 
-/* --- for users without a kernel; fs/api/files.h has the contracts */
-
-static inline struct vfs_call vfs_call_of(const struct files_user *user)
-{
-	return (struct vfs_call){.uid = user->uid,
-				 .gid = user->gid,
-				 .umask = user->umask,
-				 .in_group = user->in_group,
-				 .has_given_up = user->has_given_up,
-				 .caller = user->caller};
-}
-
+/* As files_check_access. */
 enum vs_err VS_MUST_USE vfs_access(struct fs *fs, const struct vfs_call *c,
 				   const struct vfs_attr *a, uint32_t access);
-enum vs_err VS_MUST_USE vfs_place(struct fs *fs, struct vfs_call *c, struct vfs_placement *p);
-enum vs_err VS_MUST_USE vfs_remove_if(struct fs *fs, struct vfs_call *c, uint64_t dir,
-				      struct bytes name, bool is_dir,
-				      struct vfs_condition condition, uint64_t *removed);
 
 #endif

@@ -171,7 +171,7 @@ enum vs_err files_each_header(struct fs *fs, uint64_t id, vfs_header_fn *each, v
 
 /* --- ACLs */
 
-enum vs_err access_load_acl(struct fs *fs, uint64_t id, const char *name, struct acl *out)
+enum vs_err xattr_load_acl(struct fs *fs, uint64_t id, const char *name, struct acl *out)
 {
 	uint8_t value[ACL_BYTES_MAX];
 	size_t len;
@@ -200,7 +200,7 @@ enum vs_err xattr_inherit(struct fs *fs, struct txn *t, uint64_t dir, const stru
 		o->mode = (o->mode & ~(umask & 0777)) | granted;
 		return VS_OK;
 	}
-	err = access_load_acl(fs, dir, ACL_DEFAULT, &a);
+	err = xattr_load_acl(fs, dir, ACL_DEFAULT, &a);
 	if (err)
 		return err == VS_ERR_NODATA ? VS_ERR_COND : err;
 	if (S_ISDIR(o->mode)) {
@@ -225,7 +225,7 @@ enum vs_err xattr_txn_copy_acl(struct fs *fs, struct txn *t, uint64_t from, uint
 
 	if (!from)
 		return object_txn_xattr(fs->keys, t, to, bytes_text(ACL_ACCESS), bytes_of(NULL, 0));
-	err = access_load_acl(fs, from, ACL_ACCESS, &a);
+	err = xattr_load_acl(fs, from, ACL_ACCESS, &a);
 	if (err)
 		return err == VS_ERR_NODATA || err == VS_ERR_NOENT ? VS_ERR_COND : err;
 	acl_chmod(&a, mode);
@@ -535,11 +535,9 @@ enum vs_err vfs_removexattr(struct fs *fs, struct vfs_call *c, uint64_t id, stru
 	return change(fs, c, id, name, bytes_of(NULL, 0), 0, (struct vfs_condition){0});
 }
 
-enum vs_err files_change_xattr_at(struct fs *fs, const struct files_user *user, uint64_t id,
-				  struct bytes top, struct bytes below, struct vfs_xattr x)
+enum vs_err files_change_xattr_at(struct fs *fs, struct vfs_call *c, uint64_t id, struct bytes top,
+				  struct bytes below, struct vfs_xattr x)
 {
-	struct vfs_call c = vfs_call_of(user);
-
-	return change(fs, &c, id, x.name, x.value, 0,
+	return change(fs, c, id, x.name, x.value, 0,
 		      (struct vfs_condition){.top = top, .below = below});
 }

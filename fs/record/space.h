@@ -37,9 +37,7 @@ enum vs_err VS_MUST_USE space_admit(struct fs *fs, uint64_t len, enum space_fit 
  * *attempts is 0 at first.
  */
 bool space_retry(struct fs *fs, uint64_t id, enum vs_err err, uint64_t len, uint32_t *attempts);
-/* As space_admit, for bytes that are stored at once: VS_ERR_NOSPC for SPACE_NONE. */
-enum vs_err VS_MUST_USE space_check(struct fs *fs, uint64_t len);
-/* The same for a request of any size: it deletes no recovered file unless it then fits. */
+/* space_check for a request of any size: it deletes no recovered file unless it then fits. */
 enum vs_err VS_MUST_USE space_check_whole(struct fs *fs, uint64_t len);
 /* Whether len bytes are sure to fit.  It neither waits nor makes room. */
 bool space_is_certain(struct fs *fs, uint64_t len);

@@ -72,18 +72,6 @@ static enum vs_err find_volume_of_name(struct restore *r, struct bytes name,
 	return err == VS_ERR_NOENT ? VS_OK : err ? err : VS_ERR_NXIO;
 }
 
-static enum vs_err find_volume(struct restore *r)
-{
-	enum vs_err err;
-
-	r->staging.omits_volumes = !r->name.len && keyspace_may_have_volumes(r->fs->keys);
-	r->staging.omits_versioned = !r->name.len;
-	if (r->dir != OBJECT_ROOT || !r->name.len)
-		return volume_of(r->fs->keys, r->dir, &r->staging.volume);
-	err = snapshot_file_lookup(r->staging.view, OBJECT_ROOT, r->name, &r->file);
-	return err ? err : find_volume_of_name(r, r->name, &r->file, &r->staging.volume);
-}
-
 /* Each name of a file counts as its share, which is exact if the tree has them all. */
 static enum vs_err count_cost(struct restore *r, const struct snapshot_file *f, bool is_replaced)
 {
@@ -156,8 +144,14 @@ enum vs_err restore_survey(struct restore *r, struct bytes path)
 {
 	enum vs_err err = locate(r, path);
 
-	if (!err)
-		err = r->name.len || r->snapshot ? find_volume(r) : VS_ERR_INVAL;
+	if (err || (!r->name.len && !r->snapshot))
+		return err ? err : VS_ERR_INVAL;
+	r->staging.omits_volumes = !r->name.len && keyspace_may_have_volumes(r->fs->keys);
+	r->staging.omits_versioned = !r->name.len;
+	if (r->dir != OBJECT_ROOT || !r->name.len)
+		err = volume_of(r->fs->keys, r->dir, &r->staging.volume);
+	else if (!(err = snapshot_file_lookup(r->staging.view, OBJECT_ROOT, r->name, &r->file)))
+		err = find_volume_of_name(r, r->name, &r->file, &r->staging.volume);
 	if (!err)
 		err = snapshot_walk(
 			&(struct snapshot_walk){.view = {r->staging.view, r->fs->keys},

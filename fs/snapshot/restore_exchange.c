@@ -447,14 +447,6 @@ static enum vs_err VS_MUST_USE build(struct exchange *x)
 
 /* --- the transactions --- */
 
-static void tell_kernel(const struct exchange *x)
-{
-	for (const struct txn_effect *e = x->txn.effects; e < x->txn.effects + x->txn.effect_count;
-	     e++)
-		if (e->kind == TXN_NAME_ADDED || e->kind == TXN_NAME_REMOVED)
-			vfs_changed(x->r->fs, e->object, e->name, 0);
-}
-
 static enum vs_err VS_MUST_USE finish_directories(struct exchange *x)
 {
 	enum vs_err err = VS_OK;
@@ -475,6 +467,7 @@ static enum vs_err VS_MUST_USE finish_directories(struct exchange *x)
 static enum vs_err VS_MUST_USE exchange_some(struct exchange *x)
 {
 	struct restore_result *result = &x->r->result;
+	const struct txn *t = &x->txn;
 	enum vs_err err;
 
 	x->rounds = 0;
@@ -489,7 +482,9 @@ static enum vs_err VS_MUST_USE exchange_some(struct exchange *x)
 	} while (record_retry(&err, &x->rounds));
 	if (err)
 		return err;
-	tell_kernel(x);
+	for (const struct txn_effect *e = t->effects; e < t->effects + t->effect_count; e++)
+		if (e->kind == TXN_NAME_ADDED || e->kind == TXN_NAME_REMOVED)
+			vfs_changed(x->r->fs, e->object, e->name, 0);
 	x->done = x->next;
 	result->replaced |= x->replaces;
 	err = finish_directories(x);

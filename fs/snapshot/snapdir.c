@@ -257,14 +257,6 @@ static enum vs_err list_snapshot(void *arg, const struct snapshot_entry *e)
 	return list(l, e->name, snapshot_number(e->id), &attr);
 }
 
-/* A program may seek to any position, which must not lead into another volume's list. */
-static enum vs_err list_snapshots(struct listing *l, uint64_t volume, uint64_t after)
-{
-	return after >> SNAPSHOT_ID_BITS
-		       ? VS_OK
-		       : snapshot_list(l->fs->keys, snapshot_id(volume, after), list_snapshot, l);
-}
-
 static enum vs_err list_entry(void *arg, struct bytes key, struct bytes value)
 {
 	struct listing *l = arg;
@@ -296,9 +288,12 @@ enum vs_err snapdir_readdir(struct fs *fs, uint64_t dir, uint64_t off, vfs_diren
 		err = VS_ERR_END;
 	key_u64(&prefix, KEY_DIRENT, l.n.file.id);
 	key_u64_u64(&first, KEY_DIRENT, l.n.file.id, off - DIR_DOTS + 1);
-	if (!err)
-		err = top ? list_snapshots(&l, object_of(dir), off - DIR_DOTS)
-			  : keyspace_walk(l.n.view, &prefix, &first, list_entry, &l);
+	if (!err && !top)
+		err = keyspace_walk(l.n.view, &prefix, &first, list_entry, &l);
+	/* A program may seek to any position, which must not lead into another volume's list. */
+	else if (!err && !((off - DIR_DOTS) >> SNAPSHOT_ID_BITS))
+		err = snapshot_list(fs->keys, snapshot_id(object_of(dir), off - DIR_DOTS),
+				    list_snapshot, &l);
 	replica_snapshot_close(fs->replica, l.n.view);
 	return err == VS_ERR_END ? VS_OK : err;
 }

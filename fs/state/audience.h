@@ -24,8 +24,6 @@ struct audience_permissions {
 
 /* Keep only the users who have this access (07) to an object with these permissions. */
 void audience_restrict(struct audience *a, const struct audience_permissions *p, uint32_t access);
-/* Keep only the users who are also in another, encoded audience. */
-void audience_intersect(struct audience *a, struct bytes other);
 
 bool audience_has_user(struct bytes audience, uint32_t uid);
 /* The mode bits, of S_IRWXG and S_IRWXO, that let users outside the audience read the object. */

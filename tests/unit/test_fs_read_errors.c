@@ -237,7 +237,7 @@ static enum vs_err check_access(void)
 	const enum vs_err err = files_stat(w.fs, file, &a);
 
 	return err ? err
-		   : files_check_access(w.fs, &(struct files_user){.uid = USER + 1}, &a,
+		   : files_check_access(w.fs, &(struct vfs_call){.uid = USER + 1}, &a,
 					VFS_MAY_WRITE);
 }
 

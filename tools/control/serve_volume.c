@@ -473,7 +473,7 @@ static enum vs_err require_unused(const struct command *m, uint64_t volume)
 	for (;; usleep(USE_POLL_MS * 1000)) {
 		err = volume_find_use(m->c->fs, volume, &file);
 		if (!err && !file)
-			err = fs_find_volume_user(m->c->fs, volume, mount);
+			err = rollcall_run(m->c->fs, QUESTION_USES, volume, mount);
 		if ((err ? err != VS_ERR_LOCKED : !file) || clock_mono_ns() >= end_ns)
 			break;
 	}

@@ -35,7 +35,7 @@ int64_t actor_change_ns(const struct actor *a)
 
 	if (!a->client_clock_ns || !e)
 		return actor_now_ns(a);
-	return clock_choose(a->client_clock_ns + (int64_t)files_mono_ns(), actor_now_ns(a),
+	return clock_choose(a->client_clock_ns + (int64_t)clock_mono_ns(), actor_now_ns(a),
 			    (int64_t)expiry_majority_ns(e));
 }
 
@@ -82,7 +82,7 @@ enum vs_err actor_yield(struct actor *a)
 
 enum vs_err actor_may(const struct actor *a, const struct files_attr *attr, uint32_t access)
 {
-	struct files_user user = a->call;
+	struct vfs_call user = a->call;
 	struct files_attr file = *attr;
 
 	/* An id that no user has takes the place of root's. */
@@ -135,7 +135,7 @@ const struct vfs_condition actor_if_free = {.check = check_free};
 enum vs_err actor_place(struct actor *a, struct vfs_placement *p)
 {
 	struct bytes rest = p->path;
-	enum vs_err err = files_place(a->fs, &a->call, p);
+	enum vs_err err = vfs_place(a->fs, &a->call, p);
 
 	if (!err && p->keeps_file)
 		return tell_attributes(a, p->attr.id);
@@ -151,7 +151,7 @@ enum vs_err actor_remove(struct actor *a, uint64_t dir, struct bytes name, bool 
 			 struct vfs_condition condition)
 {
 	uint64_t removed = 0;
-	enum vs_err err = files_remove(a->fs, &a->call, dir, name, is_dir, condition, &removed);
+	enum vs_err err = vfs_remove_if(a->fs, &a->call, dir, name, is_dir, condition, &removed);
 
 	if (!err)
 		err = tell_kernel(a, dir, name, removed);

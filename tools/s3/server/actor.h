@@ -11,6 +11,7 @@
 
 #include "consensus/replica/replica.h"
 #include "engine/base/budget.h"
+#include "engine/base/clock.h"
 #include "fs/api/files.h"
 #include "tools/s3/server/groups.h"
 #include "tools/s3/wire/clock.h"
@@ -28,7 +29,7 @@ struct actor {
 	struct budget *budget; /* the memory of all requests; or NULL */
 	struct fs *fs;
 	const struct actor_gate *gate; /* NULL: the caller keeps the file system from pausing */
-	struct files_user call;        /* after actor_become, its caller is the actor */
+	struct vfs_call call;          /* after actor_become, its caller is the actor */
 	struct groups groups;
 	int64_t client_clock_ns; /* see actor_note_clock */
 	bool privileged;         /* no permission is checked, whatever the uid */
@@ -52,7 +53,7 @@ static inline int64_t actor_now_ns(const struct actor *a)
 /* Act as this user from now on.  The actor must not be copied afterwards. */
 void actor_become(struct actor *a, uint32_t uid, uint32_t gid, const struct groups *groups);
 
-/* The client's clock read client_s at that time of files_mono_ns.  0: it has not told. */
+/* The client's clock read client_s at that time of clock_mono_ns.  0: it has not told. */
 void actor_note_clock(struct actor *a, int64_t client_s, uint64_t mono_ns);
 /* The date for what the request changes now; see clock_choose. */
 int64_t actor_change_ns(const struct actor *a);
@@ -74,7 +75,7 @@ enum vs_err VS_MUST_USE actor_may_rename(const struct actor *a, const struct fil
 					 const struct files_attr *entry);
 
 /*
- * files_place and files_remove, after which this node's mount shows the change.  They leave and
+ * vfs_place and vfs_remove_if, after which this node's mount shows the change.  They leave and
  * enter again, so after VS_ERR_TIMEOUT the change may have happened, and the actor is outside.
  */
 enum vs_err VS_MUST_USE actor_place(struct actor *a, struct vfs_placement *p);

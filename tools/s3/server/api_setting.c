@@ -25,13 +25,13 @@ static bool is_before(void *deadline_ns, uint64_t done, uint64_t total)
 {
 	(void)done;
 	(void)total;
-	return files_mono_ns() < *(const uint64_t *)deadline_ns;
+	return clock_mono_ns() < *(const uint64_t *)deadline_ns;
 }
 
 /* A long backup goes on after the reply, and health reports one that fails. */
 static enum vs_err set_access(struct api_call *c, enum bucket_setting which, struct bytes document)
 {
-	uint64_t deadline_ns = files_mono_ns() + BACKUP_WAIT_NS;
+	uint64_t deadline_ns = clock_mono_ns() + BACKUP_WAIT_NS;
 	struct text old = {0};
 	const bool may_withdraw =
 		(which == BUCKET_ACCESS_BLOCK && document.len) ||

@@ -20,7 +20,7 @@
 
 void exchange_note_date(struct exchange_host *host, int64_t now_ns)
 {
-	atomic_store(&host->date_offset_ns, now_ns - (int64_t)files_mono_ns());
+	atomic_store(&host->date_offset_ns, now_ns - (int64_t)clock_mono_ns());
 }
 
 struct exchange *exchange_new(struct exchange_host *host, const char *uri)
@@ -108,7 +108,7 @@ static void log_access(const struct exchange *x)
 				  .owner = c->bucket.id ? c->bucket.uid : ACCESS_LOG_UNKNOWN,
 				  .object_bytes = object_bytes(x),
 				  .sent_bytes = x->sent_bytes,
-				  .total_ms = (files_mono_ns() - x->started_ns) / 1000000};
+				  .total_ms = (clock_mono_ns() - x->started_ns) / 1000000};
 
 	if (x->authenticated) {
 		r.requester = c->credential.name;
@@ -468,7 +468,7 @@ static bool stops_waiting(void *arg)
 	const struct exchange *x = arg;
 
 	return atomic_load(&x->host->gate.closed) ||
-	       (files_mono_ns() - x->started_ns) / 1000000 >= x->host->gate.timeout_ms;
+	       (clock_mono_ns() - x->started_ns) / 1000000 >= x->host->gate.timeout_ms;
 }
 
 /* The body is not read meanwhile, so TCP holds the client back (P8). */
@@ -598,7 +598,7 @@ void exchange_begin(struct exchange *x, const char *method)
 	struct api_call *c = &x->call;
 
 	x->begun = true;
-	x->started_ns = files_mono_ns();
+	x->started_ns = clock_mono_ns();
 	request_locate(&c->request, method, x->host->domain);
 	if (x->host->access_log)
 		access_log_request_line(&c->request, x->version, &x->request_line);
@@ -615,7 +615,7 @@ void exchange_begin(struct exchange *x, const char *method)
 	if (c->actor.entered) {
 		exchange_note_date(x->host, actor_now_ns(&c->actor));
 		/* SDKs set their clock by the Date of a reply. */
-		x->date_offset_ns = actor_change_ns(&c->actor) - (int64_t)files_mono_ns();
+		x->date_offset_ns = actor_change_ns(&c->actor) - (int64_t)clock_mono_ns();
 	}
 	actor_leave(&c->actor);
 }
@@ -807,7 +807,7 @@ static void account(struct exchange *x)
 {
 	const struct fault_text *f = fault_text(x->fault);
 	struct gateway_stats *s = &x->host->stats;
-	const uint64_t duration_ns = files_mono_ns() - x->started_ns;
+	const uint64_t duration_ns = clock_mono_ns() - x->started_ns;
 
 	atomic_fetch_add(&s->requests, 1);
 	atomic_fetch_add(&s->request_ns, duration_ns);

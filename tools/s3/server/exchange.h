@@ -33,7 +33,7 @@ struct exchange_host {
 	struct gateway_stats stats;
 	_Atomic uint64_t next_id;
 	atomic_bool knows_time; /* the majority's, because a request has passed the barrier */
-	_Atomic int64_t date_offset_ns; /* from files_mono_ns to the Date of replies */
+	_Atomic int64_t date_offset_ns; /* from clock_mono_ns to the Date of replies */
 };
 
 /* Replies are dated outside the actor, where the majority's time cannot be read. */

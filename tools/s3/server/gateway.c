@@ -104,7 +104,7 @@ static bool make_room(struct gateway *g)
 			oldest_ns = idle_ns;
 		}
 	}
-	if (oldest && count >= (oldest_ns <= files_mono_ns() ? limit : hard_limit)) {
+	if (oldest && count >= (oldest_ns <= clock_mono_ns() ? limit : hard_limit)) {
 		oldest->evicted = true;
 		shutdown(oldest->fd, SHUT_RDWR);
 	}
@@ -141,8 +141,8 @@ static struct client *add_client(struct gateway *g, struct MHD_Connection *conne
 	}
 	c->fd = fd;
 	c->daemon = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_DAEMON)->daemon;
-	c->idle_ns = files_mono_ns() + FIRST_REQUEST_NS;
-	c->deadline_ns = files_mono_ns() + g->config.idle_s * SECOND_NS;
+	c->idle_ns = clock_mono_ns() + FIRST_REQUEST_NS;
+	c->deadline_ns = clock_mono_ns() + g->config.idle_s * SECOND_NS;
 	atomic_fetch_add(&g->host.stats.connections, 1);
 	mutex_lock(&g->lock);
 	c->next = g->clients;
@@ -178,7 +178,7 @@ static void on_connection(void *arg, struct MHD_Connection *connection, void **c
 static uint32_t watch(void *arg, bool timed_out)
 {
 	struct gateway *g = arg;
-	const uint64_t now_ns = files_mono_ns();
+	const uint64_t now_ns = clock_mono_ns();
 
 	(void)timed_out;
 	mutex_lock(&g->lock);
@@ -200,7 +200,7 @@ static void *on_uri(void *arg, const char *uri, struct MHD_Connection *connectio
 	struct gateway *g = arg;
 
 	if (client_of(connection))
-		atomic_store(&client_of(connection)->idle_ns, files_mono_ns() + FIRST_REQUEST_NS);
+		atomic_store(&client_of(connection)->idle_ns, clock_mono_ns() + FIRST_REQUEST_NS);
 	return exchange_new(&g->host, uri ? uri : "");
 }
 
@@ -292,7 +292,7 @@ static enum MHD_Result respond(struct MHD_Connection *connection, struct exchang
 		finished ? response_of(x)
 			 : MHD_create_response_from_callback(slow_len(x), SLOW_BYTES, on_slow_read,
 							     x, NULL);
-	const int64_t now_ns = x->date_offset_ns + (int64_t)files_mono_ns();
+	const int64_t now_ns = x->date_offset_ns + (int64_t)clock_mono_ns();
 	enum MHD_Result result = MHD_NO;
 	char date[TEXT_TIME_MAX];
 
@@ -371,7 +371,7 @@ static enum MHD_Result on_request(void *arg, struct MHD_Connection *connection, 
 {
 	struct exchange *x = *context;
 	struct gateway *g = arg;
-	const uint64_t start_ns = files_mono_ns();
+	const uint64_t start_ns = clock_mono_ns();
 	enum MHD_Result result = MHD_YES;
 	uint64_t deadline_ns = 0;
 
@@ -398,8 +398,8 @@ static enum MHD_Result on_request(void *arg, struct MHD_Connection *connection, 
 	}
 	/* The time spent here, as without a majority, is not the client's. */
 	if (!x->admitted)
-		set_deadline(g, connection, deadline_ns + files_mono_ns() - start_ns);
-	if (files_mono_ns() - start_ns > SECOND_NS / 2)
+		set_deadline(g, connection, deadline_ns + clock_mono_ns() - start_ns);
+	if (clock_mono_ns() - start_ns > SECOND_NS / 2)
 		restart_timeout(g, connection);
 	return result;
 }
@@ -420,9 +420,9 @@ static void on_completed(void *arg, struct MHD_Connection *connection, void **co
 	if (x->call.ended_upload)
 		worker_wake(&g->sweeper);
 	if (client_of(connection))
-		atomic_store(&client_of(connection)->idle_ns, files_mono_ns());
+		atomic_store(&client_of(connection)->idle_ns, clock_mono_ns());
 	if (x->admitted)
-		set_deadline(g, connection, files_mono_ns() + g->config.idle_s * SECOND_NS);
+		set_deadline(g, connection, clock_mono_ns() + g->config.idle_s * SECOND_NS);
 	exchange_free(x);
 	*context = NULL;
 }

@@ -25,7 +25,7 @@ static enum vs_err VS_MUST_USE make_file(struct sink *s)
 	struct actor *a = s->actor;
 	uint64_t volume;
 	/* Only a wait for the data makes the tier evict during an outage. */
-	enum vs_err err = files_await_space(a->fs, s->len);
+	enum vs_err err = space_check(a->fs, s->len);
 
 	if (!err)
 		err = files_open_temporary(a->fs, &a->call, s->dir, 0600, &s->file);
@@ -48,8 +48,7 @@ static enum vs_err VS_MUST_USE flush(struct sink *s)
 	enum vs_err err = s->file ? VS_OK : make_file(s);
 
 	if (!err)
-		err = files_write(a->fs, &a->call, s->file, s->size - s->len,
-				  bytes_of(s->buf, s->len));
+		err = vfs_write(a->fs, &a->call, s->file, s->size - s->len, s->buf, s->len, false);
 	if (err)
 		return outcome(err);
 	s->len = 0;
@@ -129,7 +128,8 @@ enum vs_err sink_set_xattr(struct sink *s, const char *name, struct bytes value)
 	enum vs_err err = flush(s);
 
 	if (!err)
-		err = files_set_xattr(a->fs, &a->call, s->file, bytes_text(name), value);
+		err = vfs_setxattr(a->fs, &a->call, vfs_handle_id(s->file), bytes_text(name), value,
+				   0);
 	return outcome(err);
 }
 

@@ -31,7 +31,7 @@ void sink_fini(struct sink *s);
 enum vs_err VS_MUST_USE sink_write(struct sink *s, struct bytes data);
 /* Append a range of an object, sharing its chunks unless it is pinned.  Errors of source_share. */
 enum vs_err VS_MUST_USE sink_copy(struct sink *s, struct source *from, uint64_t off, uint64_t len);
-/* Give the file an attribute that is too long for files_place. */
+/* Give the file an attribute that is too long for vfs_place. */
 enum vs_err VS_MUST_USE sink_set_xattr(struct sink *s, const char *name, struct bytes value);
 
 /* Set p->file or p->data, which are valid until s changes.  As with cp, p->mode is narrowed. */

@@ -211,7 +211,7 @@ struct vfs_token upload_token(const struct upload *u)
 
 enum vs_err upload_end(struct actor *a, const struct upload *u)
 {
-	enum vs_err err = files_remove_xattr(a->fs, &a->call, u->dir.id, bytes_text(XATTR_UPLOAD));
+	enum vs_err err = vfs_removexattr(a->fs, &a->call, u->dir.id, bytes_text(XATTR_UPLOAD));
 
 	return err == VS_ERR_NODATA ? VS_ERR_NOENT : err;
 }
@@ -238,7 +238,7 @@ enum vs_err upload_part_audience(struct actor *a, uint64_t part, struct audience
 		vfs_getxattr(a->fs, part, bytes_text(XATTR_AUDIENCE), value, sizeof value, &len);
 
 	if (!err)
-		files_intersect_audience(audience, bytes_of(value, len));
+		audience_intersect(audience, bytes_of(value, len));
 	return err == VS_ERR_NODATA ? VS_OK : err;
 }
 

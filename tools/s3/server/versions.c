@@ -258,7 +258,7 @@ static enum vs_err VS_MUST_USE try_add(struct attempt *t, struct vfs_placement w
 		err = limit_readers(t, &audience);
 	if (err)
 		return err;
-	files_intersect_audience(&audience, what.audience);
+	audience_intersect(&audience, what.audience);
 	what.audience = audience_bytes(&audience);
 	what.mtime_ns = date_of(t);
 	note.number = t->has_version ? t->version.note.number + 1 : 1;
