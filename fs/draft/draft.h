@@ -99,9 +99,9 @@ static inline bool commit_is_needed(const struct fs *fs, const struct inode *i)
 enum vs_err VS_MUST_USE commit_all(struct fs *fs, struct inode *i, struct vfs_call *c);
 /* The same, but what is pending stays so. */
 enum vs_err VS_MUST_USE commit_draft(struct fs *fs, struct inode *i, struct vfs_call *c);
-/* commit_all and commit_draft, whose transaction also ends the ownership of a file in place. */
-enum vs_err VS_MUST_USE commit_all_and_disown(struct fs *fs, struct inode *i, struct vfs_call *c);
-enum vs_err VS_MUST_USE commit_draft_and_disown(struct fs *fs, struct inode *i, struct vfs_call *c);
+/* commit_all or else commit_draft, whose transaction also ends the ownership of a file in place. */
+enum vs_err VS_MUST_USE commit_and_disown(struct fs *fs, struct inode *i, struct vfs_call *c,
+					  bool settles);
 /*
  * Commit the change of a call that acts at once.  Without space, the change is dropped if it is
  * `alone` in the draft.  Otherwise it waits, as the accepted writes do, and the call succeeds.

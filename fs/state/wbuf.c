@@ -126,24 +126,6 @@ static enum vs_err VS_MUST_USE piece_insert(struct wbuf *w, uint32_t i, uint64_t
 	return VS_OK;
 }
 
-/* Fill the parts of the new blocks [start, end) that [off, off + len) does not cover. */
-static void fill_edges(struct wbuf_piece *p, uint64_t start, uint64_t end, uint64_t off, size_t len,
-		       const uint8_t *head, const uint8_t *tail)
-{
-	uint64_t last = off + len - 1;
-
-	if (start < off) {
-		vs_assert(head);
-		memcpy(p->p + (start - p->off), head, WBUF_BLOCK);
-	}
-	if (end > last + 1 && !(start < off && off / WBUF_BLOCK == last / WBUF_BLOCK)) {
-		const uint8_t *from = off / WBUF_BLOCK == last / WBUF_BLOCK && head ? head : tail;
-
-		vs_assert(from);
-		memcpy(p->p + (end - WBUF_BLOCK - p->off), from, WBUF_BLOCK);
-	}
-}
-
 /* Remove what add_missing has added from off on. */
 static void remove_added(struct wbuf *w, uint64_t off)
 {
@@ -179,7 +161,13 @@ static enum vs_err VS_MUST_USE add_missing(struct wbuf *w, uint64_t off, size_t 
 				  : piece_insert(w, i, start, (uint32_t)(end - start)))
 				return VS_ERR_NOMEM;
 			w->v[i].added += (uint32_t)(end - start);
-			fill_edges(&w->v[i], start, end, off, len, head, tail);
+			/* Fill what the write does not cover of the new blocks. */
+			if (start < off)
+				memcpy(w->v[i].p + (start - w->v[i].off), head, off - start);
+			if (end > stop)
+				memcpy(w->v[i].p + (stop - w->v[i].off),
+				       (end - WBUF_BLOCK <= off ? head : tail) + stop % WBUF_BLOCK,
+				       end - stop);
 		} else if (piece_unshare(&w->v[i])) {
 			return VS_ERR_NOMEM;
 		}
