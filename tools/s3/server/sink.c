@@ -19,7 +19,7 @@ void sink_fini(struct sink *s)
 	sink_init(s, s->actor, s->dir);
 }
 
-/* The directory may have gone with its last object.  files_place discards what it passes on. */
+/* The directory may have gone with its last object.  vfs_place discards what it passes on. */
 static enum vs_err VS_MUST_USE make_file(struct sink *s)
 {
 	struct actor *a = s->actor;
