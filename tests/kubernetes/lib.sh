@@ -79,7 +79,7 @@ describe_cluster()
 
 upgrade() # HELM_ARGUMENT...
 {
-	helm upgrade veristore "$CHART" -n $NS --reuse-values --timeout "${WAIT_S}s" "$@"
+	helm upgrade veristore "$CHART" -n $NS --reset-then-reuse-values --timeout "${WAIT_S}s" "$@"
 }
 
 await_rollout() # KIND/NAME...
