@@ -135,11 +135,13 @@ void cache_pass_fences(struct fs *fs, uint64_t id, uint32_t caller)
 {
 	struct grants *g = fs->coherence->grants;
 	struct fence_wait w = {fs, id, caller};
+	const struct notice probe = {NOTICE_PROBE_LOCK, id,
+				     .cancel = &(struct vs_cancel){may_pass, &w}};
 
 	while (g && !may_pass(&w)) {
 		if (!grants_begin_probe(g, id))
 			grants_pause(g);
-		else if (notify_probe_lock(fs, id, &(struct vs_cancel){may_pass, &w}))
+		else if (notify_send(fs, probe))
 			grants_end_probe(g, id);
 	}
 }

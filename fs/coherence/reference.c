@@ -25,7 +25,8 @@ void reference_prune(struct fs *fs, uint64_t id)
 	struct known_name name;
 
 	while (known_name_of(reference_table(fs), id, &name) &&
-	       notify_prune(fs, name.dir, bytes_of(name.text, name.len)))
+	       notify_send(fs, (struct notice){NOTICE_PRUNE, name.dir,
+					       .name = bytes_of(name.text, name.len)}))
 		known_drop_name(reference_table(fs), id, name.dir, bytes_of(name.text, name.len));
 }
 
@@ -120,14 +121,6 @@ enum vs_err reference_report_move(struct fs *fs, uint64_t id)
 }
 
 /* --- after unobserved changes --- */
-
-void reference_resync_begin(struct fs *fs)
-{
-	struct references *r = &fs->coherence->references;
-
-	r->done = 0;
-	r->count = known_latest(r->known, REFERENCE_RESYNC, r->to_compare);
-}
 
 static enum vs_err VS_MUST_USE compare_directory(struct fs *fs, uint64_t id)
 {

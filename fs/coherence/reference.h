@@ -5,7 +5,7 @@
  * cached names are dropped, and it is held (orphan.h) if the kernel still has it then.
  *
  * A directory has one name in the kernel, which getcwd(3) reports and which only a lookup of the
- * new name moves (d_splice_alias).  The mount makes that lookup when vfs_notify.moved tells it to.
+ * new name moves (d_splice_alias).  The mount makes that lookup when NOTICE_MOVED tells it to.
  *
  * After changes went unobserved, the objects that were looked up last are compared with the
  * replica.  Reading them also makes a client's new member report their later changes.
@@ -47,7 +47,6 @@ enum vs_err VS_MUST_USE reference_path(struct fs *fs, uint64_t root, uint64_t id
 /* Directory id has moved unobserved: find its name and tell the mount.  VS_ERR_NOENT. */
 enum vs_err VS_MUST_USE reference_report_move(struct fs *fs, uint64_t id);
 
-void reference_resync_begin(struct fs *fs);
 /* Compare a few objects, and call orphan_found for files without a name.  True: call again soon. */
 bool reference_resync(struct fs *fs);
 

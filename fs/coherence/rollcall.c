@@ -10,7 +10,6 @@
 #include "fs/coherence/notify.h"
 #include "fs/record/record.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 #define POLL_MS 5u
@@ -32,14 +31,13 @@ static struct rollcall_request *find_or_queue(struct rollcall *r, const struct q
 	REQUIRES(r->mutex)
 {
 	for (struct rollcall_request *at = r->requests; at < r->requests + ROLLCALLS_MAX; at++)
-		if (at->number == q->owner && at->what == q->kind)
+		if (at->q.owner == q->owner && at->q.kind == q->kind)
 			return at;
 	for (uint32_t n = 0; n < ROLLCALLS_MAX; n++) {
 		struct rollcall_request *at = &r->requests[r->next_slot++ % ROLLCALLS_MAX];
 
 		if (at->state == ROLLCALL_FINISHED) {
-			*at = (struct rollcall_request){q->owner, q->id, q->kind, ROLLCALL_QUEUED,
-							VS_OK};
+			*at = (struct rollcall_request){*q, ROLLCALL_QUEUED, VS_OK};
 			return at;
 		}
 	}
@@ -76,8 +74,8 @@ bool rollcall_begin_work(struct fs *fs, struct question *out)
 			&r->requests[(r->next_slot + n) % ROLLCALLS_MAX]; /* oldest first */
 
 		if (at->state == ROLLCALL_QUEUED && !out->kind)
-			*out = (struct question){.kind = at->what, .id = at->volume};
-		if (at->state == ROLLCALL_QUEUED && at->what == out->kind && at->volume == out->id)
+			*out = at->q;
+		if (at->state == ROLLCALL_QUEUED && at->q.kind == out->kind && at->q.id == out->id)
 			at->state = ROLLCALL_RUNNING;
 	}
 	mutex_unlock(&r->mutex);
@@ -101,8 +99,8 @@ void rollcall_end_work(struct fs *fs, enum vs_err outcome)
 /* --- asking --- */
 
 struct awaited {
-	uint64_t session, heard_ms;
-	bool is_absent, is_confined;
+	struct replica_mount mount;
+	uint64_t heard_ms;
 };
 
 /* The mounts that have not reported yet. */
@@ -120,9 +118,7 @@ static enum vs_err add_mount(void *arg, const struct replica_mount *m)
 		return VS_OK;
 	if (!array_reserve(roll->v, roll->cap, roll->count + 1))
 		return VS_ERR_NOMEM;
-	roll->v[roll->count++] = (struct awaited){.session = m->session,
-						  .is_absent = m->is_absent,
-						  .is_confined = m->volume};
+	roll->v[roll->count++] = (struct awaited){.mount = *m};
 	return VS_OK;
 }
 
@@ -136,29 +132,18 @@ static enum vs_err match_mount(void *wanted, const struct replica_mount *m)
 	return VS_ERR_END;
 }
 
-/* VS_ERR_NOENT: its session has ended. */
-static enum vs_err VS_MUST_USE find_mount(struct fs *fs, uint64_t session,
-					  struct replica_mount *out)
-{
-	enum vs_err err;
-
-	*out = (struct replica_mount){.session = session};
-	err = replica_each_mount(fs->replica, match_mount, out);
-	return err == VS_ERR_END ? VS_OK : err ? err : VS_ERR_NOENT;
-}
-
 /* VS_OK: pass over the silent mount.  VS_ERR_BUSY: give up.  VS_ERR_TIMEOUT: go on asking. */
 static enum vs_err VS_MUST_USE judge_silence(struct fs *fs, const struct question *q,
 					     uint64_t session, uint64_t silent_ms)
 {
 	const bool syncs = q->kind == QUESTION_SYNC_ALL;
 	enum session_writes writes = SESSION_WRITES_NOTHING;
-	struct replica_mount m;
+	struct replica_mount m = {.session = session};
 	enum vs_err err = replica_barrier(fs->replica);
 
-	if (!err)
-		err = find_mount(fs, session, &m);
-	if (!err)
+	if (!err && !(err = replica_each_mount(fs->replica, match_mount, &m)))
+		return VS_OK; /* its session has ended */
+	if (err == VS_ERR_END)
 		err = absence_find_writes(fs->keys, session, q->id, &writes);
 	if (err)
 		return err == VS_ERR_NOENT ? VS_OK : err;
@@ -181,33 +166,24 @@ static enum vs_err VS_MUST_USE poll_mount(struct fs *fs, const struct question *
 {
 	uint8_t answer = ANSWER_NONE;
 	const bool has_answered =
-		!m->is_absent && question_ask(fs, m->session, q, &answer) && answer;
+		!m->mount.is_absent && question_ask(fs, m->mount.session, q, &answer) && answer;
 	const uint64_t now_ms = run_clock_read(clock, fs_now_ms(fs), GAP_MS);
 	enum vs_err err;
 
 	*is_over = has_answered && answer >= ANSWER_DONE;
 	if (*is_over)
 		return answer - ANSWER_DONE < VS_ERR_COUNT ? answer - ANSWER_DONE : VS_ERR_INTERNAL;
-	*is_over = m->is_confined && now_ms > (uint64_t)CONFINED_TIMEOUTS * fs_timeout_ms(fs);
+	*is_over = m->mount.volume && now_ms > (uint64_t)CONFINED_TIMEOUTS * fs_timeout_ms(fs);
 	if (*is_over)
 		return VS_ERR_BUSY;
 	if (has_answered)
 		m->heard_ms = now_ms;
-	if (!m->is_absent && now_ms - m->heard_ms < IDLE_SILENCE_MS)
+	if (!m->mount.is_absent && now_ms - m->heard_ms < IDLE_SILENCE_MS)
 		return VS_OK;
-	err = judge_silence(fs, q, m->session, now_ms - m->heard_ms);
-	m->is_absent = false; /* if it is still awaited, it has returned */
+	err = judge_silence(fs, q, m->mount.session, now_ms - m->heard_ms);
+	m->mount.is_absent = false; /* if it is still awaited, it has returned */
 	*is_over = err != VS_ERR_TIMEOUT;
 	return *is_over ? err : VS_OK;
-}
-
-static void name_culprit(struct fs *fs, uint64_t session, char culprit[REPLICA_MOUNT_NAME_MAX])
-{
-	struct replica_mount m;
-
-	if (find_mount(fs, session, &m))
-		snprintf(m.name, sizeof m.name, "session %016llx", (unsigned long long)session);
-	memcpy(culprit, m.name, sizeof m.name);
 }
 
 /* All mounts get their turn, also after one has failed. */
@@ -222,11 +198,11 @@ static enum vs_err VS_MUST_USE await_all(struct fs *fs, const struct question *q
 		const enum vs_err err = poll_mount(fs, q, &roll->v[n], &clock, &is_over);
 		/* One tenant must not keep the store from its snapshots and backups. */
 		const bool is_passed_over =
-			roll->v[n].is_confined && q->kind == QUESTION_SAVE_ALL && !q->id;
+			roll->v[n].mount.volume && q->kind == QUESTION_SAVE_ALL && !q->id;
 
 		if (err && !first && !is_passed_over) {
 			first = err;
-			name_culprit(fs, roll->v[n].session, culprit);
+			memcpy(culprit, roll->v[n].mount.name, REPLICA_MOUNT_NAME_MAX);
 		}
 		if (is_over)
 			roll->v[n] = roll->v[--roll->count];
@@ -272,7 +248,8 @@ static enum holder_answer ask_holders(struct fs *fs, uint64_t id)
 			answer = HOLDER_NO;
 	}
 	for (size_t n = 0; n < roll.count && answer == HOLDER_NO; n++)
-		if (roll.v[n].is_absent || !question_ask(fs, roll.v[n].session, &q, &answer))
+		if (roll.v[n].mount.is_absent ||
+		    !question_ask(fs, roll.v[n].mount.session, &q, &answer))
 			answer = HOLDER_UNKNOWN;
 	free(roll.v);
 	return answer;

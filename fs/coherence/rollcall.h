@@ -16,12 +16,9 @@
 
 #define ROLLCALLS_MAX 16u
 
-enum rollcall_state { ROLLCALL_FINISHED, ROLLCALL_QUEUED, ROLLCALL_RUNNING };
-
 struct rollcall_request {
-	uint64_t number, volume;
-	enum question_kind what;
-	enum rollcall_state state;
+	struct question q;
+	enum { ROLLCALL_FINISHED, ROLLCALL_QUEUED, ROLLCALL_RUNNING } state;
 	enum vs_err outcome;
 };
 
@@ -62,7 +59,7 @@ void rollcall_end_work(struct fs *fs, enum vs_err outcome);
 
 /*
  * *file is a file of the volume that is open here, or that any mount is writing or has locked; or
- * 0.  fs_find_volume_user finds the readers on other mounts.
+ * 0.  QUESTION_USES finds the readers on other mounts.
  */
 enum vs_err VS_MUST_USE volume_find_use(struct fs *fs, uint64_t volume, uint64_t *file);
 /* VS_ERR_LOCKED: this mount has its root in the volume, or a file of it open. */

@@ -1,7 +1,7 @@
 /*
  * written: brings the kernel's pages up to date before a write returns.
  *
- * A direct write passes the pages by, and a READ can overtake a cached one (refills.h).  Until such
+ * A direct write passes the pages by, and a READ can overtake a cached one (pages.h).  Until such
  * pages are dropped, a write-back leaves the written bytes out (pages.h).  So no program may learn
  * of the write earlier, or it could read the old page, or store to those bytes in vain.
  *
@@ -54,11 +54,9 @@ void written_zeros(struct fs *fs, const struct vfs_handle *h, uint64_t off, uint
  */
 void written_failure(struct fs *fs, const struct vfs_handle *h, uint64_t off, uint64_t len);
 
-/* Whether these bytes belong to a write whose pages are still being dropped.  Takes the claim. */
-bool written_is_unfinished(struct fs *fs, const struct vfs_handle *h, uint64_t off, uint64_t len);
+/* The number of a write of these bytes whose pages are being dropped, or 0.  Takes the claim. */
+uint64_t written_unfinished(struct fs *fs, const struct vfs_handle *h, uint64_t off, uint64_t len);
 /* Wait for that write, but briefly, because it may need this thread.  Takes the claim. */
 void written_await(struct fs *fs, const struct vfs_handle *h, uint64_t off, uint64_t len);
-/* A worker with no other thread yet has resumed h.  Earlier READs and drops are unknown. */
-void written_resume(struct vfs_handle *h, bool has_crashed);
 
 #endif

@@ -45,9 +45,8 @@ static void *async_call_main(void *arg)
 	return NULL;
 }
 
-enum async_call_result async_call_run_until(bool (*run)(const void *arg), const void *arg,
-					    size_t len, uint32_t wait_ms,
-					    const struct vs_cancel *cancel)
+enum async_call_result async_call_run(bool (*run)(const void *arg), const void *arg, size_t len,
+				      uint32_t wait_ms, const struct vs_cancel *cancel)
 {
 	struct async_call *e = malloc(sizeof *e + len);
 	enum async_call_result result;
@@ -83,10 +82,4 @@ enum async_call_result async_call_run_until(bool (*run)(const void *arg), const 
 		async_call_free(e);
 	}
 	return result;
-}
-
-enum async_call_result async_call_run(bool (*run)(const void *arg), const void *arg, size_t len,
-				      uint32_t wait_ms)
-{
-	return async_call_run_until(run, arg, len, wait_ms, NULL);
 }

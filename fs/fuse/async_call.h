@@ -24,12 +24,9 @@ enum async_call_result {
 /*
  * Call run with a copy of the len bytes at arg, and wait up to wait_ms for its result.  Unless that
  * is 0, it counts from the start of the call, so that a late thread is not taken for a blocked one.
+ * With `cancel`, wait again and again until that is wanted.
  */
 enum async_call_result async_call_run(bool (*run)(const void *arg), const void *arg, size_t len,
-				      uint32_t wait_ms);
-/* The same, but wait again and again until `cancel` is wanted, unless that is NULL. */
-enum async_call_result async_call_run_until(bool (*run)(const void *arg), const void *arg,
-					    size_t len, uint32_t wait_ms,
-					    const struct vs_cancel *cancel);
+				      uint32_t wait_ms, const struct vs_cancel *cancel);
 
 #endif

@@ -25,8 +25,8 @@ struct inode_lock;
  */
 struct inode_lock *inode_lock_take(struct fuse_request *r, struct inode *i);
 void inode_lock_release(struct inode_lock *l);
-/* For vfs_notify.probe_lock.  It needs CAP_DAC_READ_SEARCH. */
-bool inode_lock_probe(void *glue, uint64_t dir, const struct vs_cancel *cancel);
+/* For NOTICE_PROBE_LOCK.  It needs CAP_DAC_READ_SEARCH. */
+bool inode_lock_probe(const struct fuse_glue *g, uint64_t dir, const struct vs_cancel *cancel);
 /* For a SETATTR: if it is from such a thread, wait for the release and return true. */
 bool inode_lock_hold(uint32_t caller);
 

@@ -78,8 +78,9 @@ void journal_keep_inherited(void);
 ssize_t journal_read(int fd, void *buf, size_t len, void *unused);
 ssize_t journal_write(int fd, struct iovec *iov, int count, void *unused);
 
-/* The slot of a request until its reply.  NULL, which the next three accept: it has none. */
-struct journal_slot *journal_find(uint64_t unique);
+/* The slot of a request from journal_read, until its reply; or NULL, which the next three accept.
+ */
+struct journal_slot *journal_slot_of(const struct fuse_in_header *head);
 /* Its enum ledger_progress.  NULL: the next worker needs none. */
 _Atomic uint8_t *journal_progress(struct journal_slot *s);
 /* Whether that request needs decision_begin. */

@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
-#include <semaphore.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdbool.h>
@@ -15,7 +14,7 @@
 
 struct watchdog {
 	pthread_t thread;
-	sem_t started, stopping;
+	pthread_barrier_t meeting; /* once the thread has its table, and at the stop */
 	int pipe_fd, abort_fd;
 	bool holds_pipe;
 	pid_t child;
@@ -67,20 +66,14 @@ static pid_t spawn_child(int pipe_fd, int abort_fd)
 	return pid;
 }
 
-static void await(sem_t *s)
-{
-	while (sem_wait(s) && errno == EINTR)
-		;
-}
-
 static void *hold_pipe(void *arg)
 {
 	struct watchdog *w = arg;
 
 	w->holds_pipe = !close_range(0, (unsigned)w->pipe_fd - 1, CLOSE_RANGE_UNSHARE) &&
 			!close_range((unsigned)w->pipe_fd + 1, ~0u, 0);
-	sem_post(&w->started);
-	await(&w->stopping);
+	pthread_barrier_wait(&w->meeting);
+	pthread_barrier_wait(&w->meeting);
 	return NULL;
 }
 
@@ -93,11 +86,10 @@ static bool start(struct watchdog *w, int abort_fd)
 	if (pipe2(fds, O_CLOEXEC))
 		return false;
 	w->pipe_fd = fds[1];
-	sem_init(&w->started, 0, 0);
-	sem_init(&w->stopping, 0, 0);
+	pthread_barrier_init(&w->meeting, NULL, 2);
 	running = !pthread_create(&w->thread, NULL, hold_pipe, w);
 	if (running)
-		await(&w->started);
+		pthread_barrier_wait(&w->meeting);
 	close(fds[1]);
 	if (w->holds_pipe)
 		w->child = spawn_child(fds[0], abort_fd);
@@ -137,10 +129,9 @@ void watchdog_stop(struct watchdog *w)
 		while (waitpid(w->child, NULL, 0) < 0 && errno == EINTR)
 			;
 	}
-	sem_post(&w->stopping);
+	pthread_barrier_wait(&w->meeting);
 	pthread_join(w->thread, NULL);
-	sem_destroy(&w->started);
-	sem_destroy(&w->stopping);
+	pthread_barrier_destroy(&w->meeting);
 	close(w->abort_fd);
 	free(w);
 }

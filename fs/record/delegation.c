@@ -47,11 +47,6 @@ static enum vs_err chunk_len(void *fs, uint64_t index, uint32_t data_off, uint32
 	return keyspace_chunk_len(base_of(fs), index, data_off, len);
 }
 
-static enum vs_err propose(void *fs, const struct txn *t, struct txn_result *out)
-{
-	return delegation_follow(fs, t, out);
-}
-
 static enum vs_err sync_index(void *fs, uint64_t index)
 {
 	return keyspace_sync(base_of(fs), index);
@@ -392,7 +387,7 @@ enum vs_err delegations_new(struct fs *fs)
 						.scan = scan,
 						.chunk_read = chunk_read,
 						.chunk_len = chunk_len,
-						.propose = propose,
+						.propose = delegation_follow,
 						.sync = sync_index,
 						.new_ids = new_ids,
 						.new_volume_ids = new_volume_ids,

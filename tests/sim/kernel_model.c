@@ -171,12 +171,13 @@ static bool drop_attributes(void *arg, uint64_t id)
 	return known;
 }
 
-static bool probe_lock(void *arg, uint64_t dir, const struct vs_cancel *cancel)
+static bool probe_lock(void *arg, const struct notice *n)
 {
 	const struct km *k = arg;
 
-	(void)dir;
-	while (k->is_removing && !cancel->wanted(cancel->arg))
+	if (n->kind != NOTICE_PROBE_LOCK)
+		return n->kind < NOTICE_PRUNE;
+	while (k->is_removing && !n->cancel->wanted(n->cancel->arg))
 		usleep(1000);
 	return !k->is_removing;
 }
@@ -188,7 +189,7 @@ struct km *km_new(struct mesh *m, uint32_t node, struct fs *fs, struct km_stats 
 	*k = (struct km){.mesh = m, .node = node, .fs = fs, .stats = stats, .speed = 100};
 	rwlock_init(&k->names);
 	cache_set_kernel(fs, &(struct grant_kernel){drop_attributes, k});
-	vfs_set_notify(fs, &(struct vfs_notify){.probe_lock = probe_lock, .arg = k});
+	vfs_set_notify(fs, probe_lock, k);
 	return k;
 }
 
@@ -316,7 +317,6 @@ static enum vs_err send_lookup(const struct km_call *c, uint64_t dir, struct byt
 			       struct reply *r)
 {
 	struct km *k = c->k;
-	struct alias_lookup l = {caller_of(c), dir, name};
 	struct lookup asked = {.dir = dir, .name = name, .caller = caller_of(c)};
 	enum vs_err err;
 
@@ -327,7 +327,7 @@ static enum vs_err send_lookup(const struct km_call *c, uint64_t dir, struct byt
 	if (!err)
 		err = fill_entry(k, &asked, r);
 	if (!err)
-		alias_choose(k->fs, &l, &r->attr);
+		alias_choose(k->fs, &asked, &r->attr);
 	if (!err)
 		choose_timeouts(k, r);
 	return leave_daemon(c, err, is_cacheable(r));

@@ -65,10 +65,10 @@ static void test_waits_when_the_clock_is_set_forward(void **state)
 {
 	(void)state;
 	skew = -3600;
-	assert_int_equal(async_call_run(answer_late, &(bool){true}, sizeof(bool), 60000),
+	assert_int_equal(async_call_run(answer_late, &(bool){true}, sizeof(bool), 60000, NULL),
 			 ASYNC_CALL_TRUE);
 	assert_int_equal(async_call_run(answer_late, &(bool){false}, sizeof(bool),
-					ASYNC_CALL_FOREVER),
+					ASYNC_CALL_FOREVER, NULL),
 			 ASYNC_CALL_FALSE);
 }
 
@@ -78,7 +78,7 @@ static void test_returns_when_the_clock_is_set_back(void **state)
 	skew = 3600;
 	alarm(60);
 	assert_int_equal(sem_init(&release, 0, 0), 0);
-	assert_int_equal(async_call_run(await_release, "", 1, 10), ASYNC_CALL_RUNNING);
+	assert_int_equal(async_call_run(await_release, "", 1, 10, NULL), ASYNC_CALL_RUNNING);
 	assert_int_equal(sem_post(&release), 0);
 }
 
@@ -88,7 +88,7 @@ static void test_waits_for_a_thread_that_starts_late(void **state)
 	(void)state;
 	skew = 0;
 	start_delay_s = 3;
-	assert_int_equal(async_call_run(answer_at_once, &(bool){true}, sizeof(bool), 2000),
+	assert_int_equal(async_call_run(answer_at_once, &(bool){true}, sizeof(bool), 2000, NULL),
 			 ASYNC_CALL_TRUE);
 }
 

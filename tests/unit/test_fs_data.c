@@ -501,23 +501,17 @@ static void errors_told_once(void **state)
 	world_free(&w);
 }
 
-static void heard_inode(void *arg, uint64_t id)
+static bool hear(void *arg, const struct notice *n)
 {
-	atomic_store((_Atomic uint64_t *)arg, id);
-}
-
-static void heard_entry(void *arg, uint64_t dir, struct bytes name)
-{
-	(void)arg;
-	(void)dir;
-	(void)name;
+	if (n->kind == NOTICE_INODE)
+		atomic_store((_Atomic uint64_t *)arg, n->id);
+	return n->kind < NOTICE_PRUNE;
 }
 
 /* What could not be stored is gone: the kernel has to forget its pages of it. */
 static void kernel_hears_of_lost_bytes(void **state)
 {
 	_Atomic uint64_t heard = 0;
-	struct vfs_notify to = {.inode = heard_inode, .entry = heard_entry, .arg = &heard};
 	struct vfs_handle *h;
 	struct world w;
 	uint64_t id;
@@ -527,13 +521,13 @@ static void kernel_hears_of_lost_bytes(void **state)
 	id = make_file(&w, ROOT, "f", "before");
 	h = open_id(&w, id, VFS_OPEN_WRITE);
 	put(&w, h, 0, "after!");
-	vfs_set_notify(w.fs, &to);
+	vfs_set_notify(w.fs, hear, &heard);
 	env_mem_power_off(w.env);
 	vfs_release(w.fs, h);
 	for (int i = 0; i < 6000 && !atomic_load(&heard); i++)
 		usleep(10000);
 	assert_int_equal(atomic_load(&heard), id);
-	vfs_set_notify(w.fs, NULL);
+	vfs_set_notify(w.fs, NULL, NULL);
 	(void)fs_free(w.fs);
 	replica_close(w.replica);
 	(void)store_close(w.store);
@@ -545,14 +539,14 @@ struct slow_kernel {
 	_Atomic uint32_t heard;
 };
 
-static void hear_when_ready(void *arg, uint64_t id)
+static bool hear_when_ready(void *arg, const struct notice *n)
 {
 	struct slow_kernel *k = arg;
 
-	(void)id;
 	while (!k->ready)
 		usleep(1000);
-	k->heard++;
+	k->heard += n->kind == NOTICE_INODE;
+	return true;
 }
 
 static void kernel_hears_of_every_loss(void **state)
@@ -564,7 +558,7 @@ static void kernel_hears_of_every_loss(void **state)
 
 	(void)state;
 	world_new(&w, 13);
-	vfs_set_notify(w.fs, &(struct vfs_notify){.inode = hear_when_ready, .arg = &k});
+	vfs_set_notify(w.fs, hear_when_ready, &k);
 	for (uint64_t id = 1; id <= COUNT; id++)
 		notify_inode(w.fs, id);
 	notify_inode(w.fs, COUNT); /* it is queued already */

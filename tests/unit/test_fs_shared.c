@@ -596,9 +596,10 @@ static void an_open_keeps_pages_only_after_a_read(void **state)
 		vfs_release(w.fs, readers[n]);
 }
 
-static bool count_drop(void *drops, const struct page_change *c, const struct vs_cancel *cancel)
+static bool count_drop(void *drops, const struct notice *n)
 {
-	(void)c, (void)cancel;
+	if (n->kind != NOTICE_PAGES_UNTIL)
+		return n->kind < NOTICE_PRUNE;
 	++*(uint32_t *)drops;
 	return true;
 }
@@ -613,7 +614,7 @@ static void a_late_request_to_give_way_drops_no_pages(void **state)
 	(void)state;
 	OK(mapping_open(w.fs, h, &(bool){false}));
 	OK(mapping_begin(w.fs, h, USAGE_MAP, false));
-	vfs_set_notify(w.fs, &(struct vfs_notify){.change = count_drop, .arg = &drops});
+	vfs_set_notify(w.fs, count_drop, &drops);
 	for (int request = 0; request < 2; request++) {
 		inode_claim(&w.fs->table, h->inode);
 		mapping_yield(w.fs, h->inode);
@@ -621,16 +622,16 @@ static void a_late_request_to_give_way_drops_no_pages(void **state)
 		assert_int_equal(h->usage, USAGE_NONE);
 		assert_int_equal(drops, 1);
 	}
-	vfs_set_notify(w.fs, NULL);
+	vfs_set_notify(w.fs, NULL, NULL);
 	vfs_release(w.fs, h);
 }
 
-static bool note_dropped_pages(void *bits, const struct page_change *c,
-			       const struct vs_cancel *cancel)
+static bool note_dropped_pages(void *bits, const struct notice *n)
 {
-	(void)cancel;
+	if (n->kind != NOTICE_PAGES_UNTIL)
+		return n->kind < NOTICE_PRUNE;
 	for (uint64_t page = 0; page < 4; page++)
-		if ((page + 1) * PAGE > c->off && (!c->len || page * PAGE < c->off + c->len))
+		if ((page + 1) * PAGE > n->off && (!n->len || page * PAGE < n->off + n->len))
 			*(uint32_t *)bits |= 1u << page;
 	return true;
 }
@@ -644,11 +645,11 @@ static void a_drop_passes_over_a_waiting_fault(void **state)
 
 	(void)state;
 	OK(mapping_open(w.fs, h, &(bool){false}));
-	vfs_set_notify(w.fs, &(struct vfs_notify){.change = note_dropped_pages, .arg = &dropped});
+	vfs_set_notify(w.fs, note_dropped_pages, &dropped);
 	mapping_note_wait(w.fs, h, (struct span){PAGE, 2 * PAGE}, true);
 	assert_true(mapping_drop_older(w.fs, h->inode));
 	mapping_note_wait(w.fs, h, (struct span){PAGE, 2 * PAGE}, false);
-	vfs_set_notify(w.fs, NULL);
+	vfs_set_notify(w.fs, NULL, NULL);
 	vfs_release(w.fs, h);
 	assert_int_equal(dropped, 1 | 4 | 8);
 }
@@ -658,11 +659,12 @@ struct fragmented_files {
 	uint32_t drops;
 };
 
-static bool read_during_drop(void *arg, const struct page_change *c, const struct vs_cancel *cancel)
+static bool read_during_drop(void *arg, const struct notice *notice)
 {
 	struct fragmented_files *f = arg;
 
-	(void)c, (void)cancel;
+	if (notice->kind != NOTICE_PAGES_UNTIL)
+		return notice->kind < NOTICE_PRUNE;
 	if (++f->drops == 1)
 		for (size_t n = 0; n < 2; n++)
 			mapping_drop_file(w.fs, vfs_handle_id(f->h[n]), false);
@@ -682,22 +684,23 @@ static void fragmented_pages_are_dropped_in_one_thread(void **state)
 		for (uint64_t span = 0; span <= PAGES_SPANS_MAX; span++)
 			pages_bypass(&f.h[n]->inode->mappable->pages, 2 * span, 2 * span + 1);
 	}
-	vfs_set_notify(w.fs, &(struct vfs_notify){.change = read_during_drop, .arg = &f});
+	vfs_set_notify(w.fs, read_during_drop, &f);
 	for (uint32_t n = 0; n < 2; n++) {
 		mapping_drop_file(w.fs, vfs_handle_id(f.h[n]), false);
 		assert_int_equal(f.drops, n + 1);
 		assert_false(pages_are_fragmented(&f.h[n]->inode->mappable->pages));
 	}
-	vfs_set_notify(w.fs, NULL);
+	vfs_set_notify(w.fs, NULL, NULL);
 	vfs_release(w.fs, f.h[0]);
 	vfs_release(w.fs, f.h[1]);
 }
 
-static bool deliver_write_back(void *handle, uint64_t id)
+static bool deliver_write_back(void *handle, const struct notice *n)
 {
 	size_t written;
 
-	(void)id;
+	if (n->kind != NOTICE_AWAIT_WRITE_BACKS)
+		return n->kind < NOTICE_PRUNE;
 	OK(vfs_write_with(w.fs, &w.c, handle, 0, bytes_text("1"), VFS_WRITE_BACK, &written));
 	return true;
 }
@@ -712,8 +715,7 @@ static void a_mapping_gives_way_with_its_queued_write_back(void **state)
 	(void)state;
 	OK(mapping_open(w.fs, h, &(bool){false}));
 	OK(mapping_begin(w.fs, h, USAGE_MAP, false));
-	vfs_set_notify(w.fs,
-		       &(struct vfs_notify){.await_write_backs = deliver_write_back, .arg = h});
+	vfs_set_notify(w.fs, deliver_write_back, h);
 	inode_claim(&w.fs->table, h->inode);
 	mapping_yield(w.fs, h->inode);
 	inode_unclaim(&w.fs->table, h->inode);
@@ -722,7 +724,7 @@ static void a_mapping_gives_way_with_its_queued_write_back(void **state)
 	OK(vfs_read(other, theirs, 0, &byte, 1, &(size_t){0}));
 	assert_int_equal(byte, '1');
 	vfs_release(other, theirs);
-	vfs_set_notify(w.fs, NULL);
+	vfs_set_notify(w.fs, NULL, NULL);
 	vfs_release(w.fs, h);
 }
 

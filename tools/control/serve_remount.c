@@ -49,7 +49,7 @@ static int set_kernel_flags(const char *mountpoint, unsigned long flags)
 	if (!(flags & (MS_NOATIME | MS_STRICTATIME)))
 		flags |= MS_RELATIME;
 	(void)async_call_run(remount_apart, &(struct remount_async_call){mountpoint, flags, &error},
-			     sizeof(struct remount_async_call), ASYNC_CALL_FOREVER);
+			     sizeof(struct remount_async_call), ASYNC_CALL_FOREVER, NULL);
 	return error;
 }
 
