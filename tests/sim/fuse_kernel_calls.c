@@ -530,6 +530,7 @@ static int64_t write_some_pages(struct fk_file *f, const uint8_t *buf, size_t le
 		struct fk_page *p = fk_lock_page_at(i, (uint32_t)((off + done) / FK_PAGE));
 
 		memcpy(p->bytes + from, buf + done, part);
+		p->is_in_write = true;
 		pages[count++] = p;
 		r->in[count] = (struct iovec){p->bytes + from, part};
 		done += part;
@@ -541,6 +542,8 @@ static int64_t write_some_pages(struct fk_file *f, const uint8_t *buf, size_t le
 	for (uint32_t n = 0; n < count; n++)
 		fk_await_write_back(i, pages[n]->index);
 	result = send_write(f, r, off, done);
+	for (uint32_t n = 0; n < count; n++)
+		pages[n]->is_in_write = false;
 	for (uint32_t n = 0; n < count && result != (int64_t)done; n++)
 		pages[n]->is_uptodate = false;
 	if (locked)

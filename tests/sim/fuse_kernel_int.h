@@ -25,6 +25,7 @@ struct fk_page {
 	SLIST_ENTRY(fk_page) link;
 	uint32_t index;
 	bool is_locked, is_uptodate, is_dirty;
+	bool is_in_write; /* which has a reference, so reclaim leaves it (__remove_mapping) */
 	enum { FK_UNMAPPED, FK_READABLE, FK_WRITABLE } entry; /* in the page table */
 	uint8_t bytes[FK_PAGE];
 };

@@ -284,7 +284,8 @@ void fk_reclaim(struct fk *k)
 	for (struct fk_inode *i = k->inodes; i < k->inodes + FK_INODES; i++) {
 		struct fk_page *p = i->pages[rnd_below(&k->rnd, FK_PAGES)];
 
-		if (p && !p->is_locked && !p->is_dirty && !i->in_write_back[p->index]) {
+		if (p && !p->is_locked && !p->is_dirty && !p->is_in_write &&
+		    !i->in_write_back[p->index]) {
 			p->is_locked = true;
 			remove_locked(i, p);
 		}
