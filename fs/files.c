@@ -4,7 +4,7 @@
 #include "engine/base/clock.h"
 #include "engine/base/timeouts.h"
 #include "fs/coherence/mapping.h"
-#include "fs/draft/former_access.h"
+#include "fs/draft/metadata.h"
 #include "fs/fs.h"
 #include "fs/ops/vfs.h"
 #include "fs/ops/writeback.h"

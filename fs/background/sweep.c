@@ -13,7 +13,7 @@
 #include "fs/coherence/lock_loss.h"
 #include "fs/coherence/orphan.h"
 #include "fs/coherence/reference.h"
-#include "fs/draft/receipt.h"
+#include "fs/draft/step.h"
 #include "fs/record/aside.h"
 #include "fs/record/owner.h"
 

@@ -5,7 +5,6 @@
 #include "fs/coherence/notify.h"
 #include "fs/record/atime.h"
 #include "fs/record/hold.h"
-#include "fs/record/unreported.h"
 
 static enum vs_err VS_MUST_USE require(struct fs *fs, struct txn *t, enum key_kind kind,
 				       uint64_t id)

@@ -1,5 +1,6 @@
 /*
- * metadata: the extended attributes that hold the headers of an S3 object.
+ * metadata: the extended attributes that belong to one version of a file's content.  They hold the
+ * headers of an S3 object, and who could read the version.
  *
  * Each header is the attribute METADATA_PREFIX + name.  Programs can get and set these by name, but
  * listxattr omits them, so editors and backup tools do not copy them to another content.
@@ -40,5 +41,24 @@ bool metadata_needs_commit(const struct inode *i, struct bytes name);
 /* Call after that, and before the attribute is set. */
 enum vs_err VS_MUST_USE metadata_before_set(struct fs *fs, struct vfs_call *c, struct inode *i,
 					    struct bytes name);
+
+/*
+ * Permissions change at once (P3), and the content at its commit (P2).  So when a program changes
+ * them while its mount is changing the file, as cp -p does, or while another mount replaces it, the
+ * earlier ones go to VFS_XATTR_FORMER.  Readers of the committed content must pass both.  That ends
+ * with the next commit, or with a change of permissions at any other time.
+ *
+ * Format: u8 version (1) | u32 uid | u32 gid | u32 mode, which for a POSIX ACL admits only the
+ * owner
+ */
+
+/* Call last in a transaction that sets permissions, and so changes the record `was` into *o. */
+enum vs_err VS_MUST_USE former_access_txn_change(struct fs *fs, struct txn *t,
+						 const struct inode *i, const struct object *was,
+						 struct object *o, bool changes_acl);
+/* Attributes for vfs_access; keys may be a snapshot.  VS_ERR_NODATA: the file's own decide alone.
+ */
+enum vs_err VS_MUST_USE former_access_load(struct keyspace *keys, uint64_t id,
+					   struct vfs_attr *out);
 
 #endif

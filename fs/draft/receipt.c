@@ -1,5 +1,5 @@
-#include "fs/draft/receipt.h"
-
+/* receipt: the keys that show whether a step has happened. */
+#include "fs/draft/step.h"
 #include "fs/record/hold.h"
 
 #define RECEIPTS 128u /* more than the threads that store drafts at one time */

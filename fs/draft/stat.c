@@ -3,7 +3,6 @@
 #include "fs/draft/draft.h"
 #include "fs/record/hold.h"
 #include "fs/record/owner.h"
-#include "fs/record/unreported.h"
 
 /* Laid over the record: what the draft has changed, and the access time not yet written. */
 static void overlay(struct fs *fs, const struct draft *d, const struct object *o,

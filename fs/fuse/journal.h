@@ -6,7 +6,7 @@
  *
  *   V20  The next worker serves a request again only if that cannot apply a change twice: no worker
  *        has begun it, it is idempotent, it is a write that the ledger shows as a whole, or the
- *        outcome of its decisive transaction is known (decision.h).  It fails the others with EIO.
+ *        outcome of its decisive transaction is known (ledger.h).  It fails the others with EIO.
  *
  * Thread rule: one journal for each process; thread-safe after journal_open.
  */
@@ -55,7 +55,7 @@ struct journal {
 	uint64_t init[32]; /* the kernel's INIT request */
 	uint32_t init_len;
 	bool shared;           /* other mounts can change the files */
-	bool decides;          /* it is a client's (decision.h) */
+	bool decides;          /* it is a client's (ledger.h) */
 	_Atomic uint32_t used; /* the slots from here on were never touched */
 	struct journal_slot slot[JOURNAL_SLOTS];
 	uint8_t body[JOURNAL_BODIES][JOURNAL_BODY_BYTES];

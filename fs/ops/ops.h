@@ -114,7 +114,7 @@ bool attr_in_group(const struct vfs_call *c, uint32_t gid);
  */
 enum vs_err VS_MUST_USE attr_before_write(struct fs *fs, struct inode *i, struct vfs_call *c,
 					  struct record_copy *r, uint32_t forbidden, uint64_t end);
-/* Commit writes in place if new readers wait for that (former_access.h). */
+/* Commit writes in place if new readers wait for that (metadata.h). */
 void attr_after_permissions(struct fs *fs, struct inode *i);
 /* Change o->mode; the caller stores o.  VS_ERR_PERM: that would change another user's object. */
 enum vs_err VS_MUST_USE attr_txn_change_mode(struct update *u, uint64_t id, struct object *o,

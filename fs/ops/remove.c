@@ -6,7 +6,6 @@
 #include "fs/record/atime.h"
 #include "fs/record/hold.h"
 #include "fs/record/space.h"
-#include "fs/state/decision.h"
 
 void dir_supersede(struct vfs_condition condition, struct object *o)
 {

@@ -10,7 +10,6 @@
 #include "engine/object/stored_digest.h"
 #include "fs/coherence/cached_uid.h"
 #include "fs/coherence/lock_loss.h"
-#include "fs/draft/former_access.h"
 #include "fs/draft/metadata.h"
 #include "fs/ops/ops.h"
 #include "fs/state/acl.h"

@@ -139,7 +139,7 @@ static bool forget_all(struct fs *fs, bool in_any_case)
 	mutex_lock(&all->mutex);
 	if (all->losses != queue_losses(all->queue) ||
 	    (all->table.count && (in_any_case || (presence && presence != all->presence)))) {
-		memset(&all->table, 0, sizeof all->table);
+		hash_fini(&all->table);
 		all->losses = queue_losses(all->queue);
 		all->has_strays = true;
 	}
@@ -170,6 +170,7 @@ static enum vs_err VS_MUST_USE drop_strays(struct fs *fs)
 static void look_for_stray(struct fs *fs)
 {
 	struct delegations *all = delegations_of(fs);
+	struct delegation *d;
 	uint64_t id, holder = 0;
 
 	mutex_lock(&all->mutex);
@@ -181,9 +182,8 @@ static void look_for_stray(struct fs *fs)
 		return;
 	mutex_lock(&all->order);
 	mutex_lock(&all->mutex);
-	if (delegated_add(&all->table, id))
-		*delegated_find(&all->table, id) =
-			(struct delegation){.id = id, .is_taken = true, .is_due = true};
+	if ((d = delegated_add(all, id)))
+		d->is_taken = d->is_due = true;
 	all->is_recalled = true;
 	mutex_unlock(&all->mutex);
 	mutex_unlock(&all->order);
@@ -209,13 +209,11 @@ static void find_returns(struct fs *fs, struct returns *r)
 	r->is_urgent |= all->is_recalled || !unused_ms;
 	all->is_recalled = false;
 	r->count = 0;
-	for (struct delegation *d = all->table.slot;
-	     all->table.count && d < all->table.slot + DELEGATED_SLOTS && r->count < RETURNS_MAX &&
-	     r->count < most;
-	     d++)
+	for (struct delegation *d = all->slot;
+	     d < all->slot + all->table.count && r->count < RETURNS_MAX && r->count < most; d++)
 		if (d->is_taken && (d->is_due || now_ms >= d->used_ms + unused_ms)) {
 			d->is_due = true; /* no recall is deferred for it from now on */
-			r->id[r->count++] = d->id;
+			r->id[r->count++] = d->link.key;
 		}
 	mutex_unlock(&all->mutex);
 }
@@ -239,7 +237,7 @@ static enum vs_err VS_MUST_USE give_back(struct fs *fs, struct returns *r,
 	}
 	mutex_lock(&all->mutex);
 	for (uint32_t n = 0; !err && n < r->count; n++)
-		delegated_remove(&all->table, r->id[n]);
+		delegated_remove(all, r->id[n]);
 	mutex_unlock(&all->mutex);
 	mutex_unlock(&all->order);
 	txn_fini(&t);
@@ -301,7 +299,7 @@ void delegation_answer(struct fs *fs, uint64_t id)
 		return;
 	delegation_note_shared(fs, id);
 	mutex_lock(&all->mutex);
-	d = delegated_find(&all->table, id);
+	d = hash_find(&all->table, id);
 	if (d)
 		d->is_due = true;
 	else
@@ -425,6 +423,7 @@ void delegations_free(struct fs *fs)
 	fs->keys = all->base;
 	fs->records->delegations = NULL;
 	queue_free(all->queue);
+	hash_fini(&all->table);
 	worker_fini(&all->worker);
 	mutex_fini(&all->order);
 	mutex_fini(&all->mutex);

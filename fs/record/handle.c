@@ -82,19 +82,6 @@ uint64_t vfs_handle_id(const struct vfs_handle *h)
 	return h->inode->id;
 }
 
-uint32_t vfs_handle_flags(const struct vfs_handle *h)
-{
-	return h->flags;
-}
-
-void vfs_handle_noatime(struct vfs_handle *h, bool noatime)
-{
-	if (noatime)
-		h->flags |= VFS_OPEN_NOATIME;
-	else
-		h->flags &= ~(uint32_t)VFS_OPEN_NOATIME;
-}
-
 bool handles_use(const struct inode *i, uint64_t usage)
 {
 	for (const struct vfs_handle *h = i->handles; h; h = h->next)

@@ -1,5 +1,5 @@
-#include "fs/record/unreported.h"
 
+/* unreported: the files whose loss no program has seen. */
 #include "fs/record/loss.h"
 #include "fs/record/record_int.h"
 

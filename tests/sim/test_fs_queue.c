@@ -3,8 +3,8 @@
  *
  * Each of three copies of the keys has a prefix of its own.
  */
+#include "fs/record/delegation_int.h"
 #include "fs/record/queue.h"
-#include "fs/state/delegated.h"
 #include "tests/lib/rand.h"
 #include "tests/sim/client_group.h"
 
@@ -198,32 +198,33 @@ static void a_batch_does_what_its_transactions_would(void **state)
 
 static void the_table_of_delegations_is_a_set(void **state)
 {
-	static struct delegated table;
-	static bool has[2 * DELEGATED_SLOTS];
+	static struct delegations all;
+	static bool has[3 * DELEGATED_MAX];
 	struct rnd rnd = rnd_of(1);
 	uint32_t count = 0, refusals = 0;
 
 	(void)state;
 	for (uint32_t n = 0; n < 200000; n++) {
 		const uint64_t at = rnd_below(&rnd, sizeof has), id = 1 + at * at;
-		const struct delegation *d = delegated_find(&table, id);
+		const struct delegation *d = hash_find(&all.table, id);
 
-		assert_int_equal(d ? d->id : 0, has[at] ? id : 0);
+		assert_int_equal(d ? d->link.key : 0, has[at] ? id : 0);
 		if (rnd_chance(&rnd, 1, 2)) {
-			delegated_remove(&table, id);
+			delegated_remove(&all, id);
 			count -= has[at];
 			has[at] = false;
 		} else if (has[at] || count == DELEGATED_MAX) {
-			assert_null(delegated_add(&table, id));
+			assert_null(delegated_add(&all, id));
 			refusals += !has[at];
 		} else {
-			assert_non_null(delegated_add(&table, id));
+			assert_non_null(delegated_add(&all, id));
 			has[at] = true;
 			count++;
 		}
-		assert_int_equal(table.count, count);
+		assert_int_equal(all.table.count, count);
 	}
 	assert_int_not_equal(refusals, 0);
+	hash_fini(&all.table);
 }
 
 int main(void)

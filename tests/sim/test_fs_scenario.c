@@ -265,7 +265,7 @@ static enum vs_err do_release(struct scene *s)
 
 static enum vs_err do_close(struct scene *s)
 {
-	enum vs_err err = vfs_handle_flags(s->f->h) & VFS_OPEN_WRITE ? do_sync(s) : do_flush(s);
+	enum vs_err err = s->f->h->flags & VFS_OPEN_WRITE ? do_sync(s) : do_flush(s);
 
 	(void)do_release(s);
 	return err;

@@ -13,7 +13,6 @@
 #include "fs/coherence/refresh.h"
 #include "fs/draft/draft.h"
 #include "fs/draft/guard.h"
-#include "fs/draft/receipt.h"
 #include "fs/ops/writeback.h"
 #include "fs/record/aside.h"
 #include "fs/resume/resume.h"

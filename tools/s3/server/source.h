@@ -14,7 +14,7 @@
 struct source {
 	struct actor *actor;
 	struct version version;
-	uint32_t file_mode;      /* that of the version may admit fewer (former_access.h) */
+	uint32_t file_mode;      /* that of the version may admit fewer (metadata.h) */
 	struct vfs_handle *file; /* NULL: closed, or a directory */
 	struct capture *pin;     /* or NULL */
 	struct vfs_handle *copy; /* in its place, with the pinned range at its offset; or NULL */
