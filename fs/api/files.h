@@ -135,7 +135,7 @@ struct vfs_call {
 	/* Of a write that a later worker may inherit: its enum ledger_progress.  Or NULL. */
 	_Atomic uint8_t *progress;
 	uint64_t request;              /* the kernel's number of it; or 0 */
-	struct ledger_entry *decision; /* on a supervised client (decision.h); or NULL */
+	struct ledger_entry *decision; /* on a supervised client (ledger.h); or NULL */
 	bool commit_decides; /* a commit of the file's draft is its decisive transaction */
 };
 

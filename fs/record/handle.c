@@ -101,11 +101,6 @@ bool handles_write(const struct inode *i)
 	return i->writers;
 }
 
-bool handles_read_only(const struct inode *i)
-{
-	return i->opens > i->writers;
-}
-
 bool handles_are_tracked(const struct inode *i)
 {
 	for (const struct vfs_handle *h = i->handles; h; h = h->next)
