@@ -12,7 +12,7 @@
 #define PERMISSIONS 0777u
 #define SETTINGS "trusted.veristore."
 #define NAMES_PER_STEP 1024u
-#define CONDITIONS_MAX (TXN_ITEMS_MAX / 4)
+#define CONDITIONS_BYTES_MAX (96u << 10) /* fits the smallest segments */
 
 /* A live directory and its copy. */
 struct pair {
@@ -135,7 +135,7 @@ static enum vs_err check_name(void *arg, struct snapshot_visit *v)
 	if (v->is_hidden[0] ||
 	    (f->id && !(is_dir && v->file[1].id) && f->o.ctime_ns != p->f[1].o.ctime_ns))
 		return VS_ERR_BUSY;
-	if (is_dir && p->opens->items < CONDITIONS_MAX)
+	if (is_dir && p->opens->len < CONDITIONS_BYTES_MAX)
 		txn_if_value(p->opens, &f->record.key, pair_value(&f->record));
 	return ++p->names % NAMES_PER_STEP ? VS_OK : restore_step(p->r);
 }
@@ -151,9 +151,12 @@ static enum vs_err VS_MUST_USE txn_copy_access(struct pair *p, struct txn *t)
 					   .visits_hidden = true};
 	enum vs_err err = load(p);
 	const uint32_t flags = (now->flags ^ then->flags) & OBJECT_USER_FLAGS;
+	const bool may_widen = now->uid != then->uid || now->gid != then->gid ||
+			       ((now->flags | then->flags) & OBJECT_HAS_ACL) ||
+			       (then->mode & ~now->mode & PERMISSIONS);
 
 	p->opens = t;
-	if (!err && p->access_differs && !(err = snapshot_walk(&tree)))
+	if (!err && p->access_differs && may_widen && !(err = snapshot_walk(&tree)))
 		err = txn_copy_xattr(p, t, bytes_text(ACL_ACCESS));
 	if (err || (!p->access_differs && !flags))
 		return err;

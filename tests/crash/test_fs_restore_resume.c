@@ -379,6 +379,33 @@ static void a_directory_is_not_opened_over_a_new_file(void **state)
 	}
 }
 
+static bool add_a_file(void *is_added, uint64_t done, uint64_t total)
+{
+	(void)done;
+	(void)total;
+	if (!*(bool *)is_added && holds(subdir(0, 0), false)) {
+		env_mem_advance(w.env, 1000);
+		make_file(&w, subdir(0, 0), "0new", "text");
+		*(bool *)is_added = true;
+	}
+	return true;
+}
+
+static void a_new_file_stops_no_restore_that_admits_nobody_more(void **state)
+{
+	const struct vfs_setattr shared = {.set = VFS_SET_MODE, .mode = 02777};
+	const uint64_t snapshot = build(1), top = id_of(&w, OBJECT_ROOT, tops[0]);
+	bool is_added = false;
+
+	(void)state;
+	OK(vfs_setattr(w.fs, &w.c, top, &shared, &(struct vfs_attr){0}));
+	OK(vfs_restore(w.fs, snapshot, nm(tops[0]), &(struct vs_progress){add_a_file, &is_added},
+		       &(struct restore_result){0}));
+	assert_true(is_added);
+	assert_int_equal(attr_of(&w, top).mode & 07777, 0750);
+	world_free(&w);
+}
+
 static void a_copy_that_a_program_has_written_opens_its_directory(void **state)
 {
 	const struct vfs_setattr opened = {.set = VFS_SET_MODE, .mode = 0777};
@@ -475,6 +502,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_restore_takes_few_entries),
 		cmocka_unit_test(a_directory_is_not_opened_over_a_new_file),
+		cmocka_unit_test(a_new_file_stops_no_restore_that_admits_nobody_more),
 		cmocka_unit_test(a_copy_that_a_program_has_written_opens_its_directory),
 		cmocka_unit_test(only_what_is_replaced_gets_directories_in_recovered),
 		cmocka_unit_test(the_check_of_all_volumes_compares_no_files),
