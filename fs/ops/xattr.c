@@ -201,7 +201,7 @@ enum vs_err xattr_inherit(struct fs *fs, struct txn *t, uint64_t dir, const stru
 	}
 	err = xattr_load_acl(fs, dir, ACL_DEFAULT, &a);
 	if (err)
-		return err == VS_ERR_NODATA ? VS_ERR_COND : err;
+		return err == VS_ERR_NODATA || err == VS_ERR_NOENT ? VS_ERR_COND : err;
 	if (S_ISDIR(o->mode)) {
 		err = acl_store(fs, t, id, ACL_DEFAULT, &a);
 		if (err)
