@@ -16,8 +16,10 @@
 #include "tools/daemon/umount_helper.h"
 #include "tools/supervise/supervised.h"
 
+#include <fcntl.h>
 #include <inttypes.h>
 #include <limits.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -462,6 +464,17 @@ bool process_mount(struct process *p, struct fs *fs, uint64_t root, bool may_wai
 					    p->place.path, text[0] ? text : vs_err_text(err));
 }
 
+/* Programs may still use the mount.  After a plain unmount, another can get its device number. */
+static bool keeps_device_number(const struct process *p)
+{
+	struct pollfd connection = {.fd = mount_device(p->mount)};
+	struct statx st;
+
+	return !poll(&connection, 1, 0) ||
+	       (!statx(AT_FDCWD, p->place.path, AT_STATX_DONT_SYNC, STATX_TYPE, &st) &&
+		!st.stx_dev_major && st.stx_dev_minor == mount_minor(p->mount));
+}
+
 enum daemon_exit process_serve(struct process *p)
 {
 	enum vs_err err;
@@ -473,7 +486,8 @@ enum daemon_exit process_serve(struct process *p)
 	}
 	supervised_stand_down();
 	err = mount_run(p->mount);
-	held_lock_kill_users(p->fs, mount_minor(p->mount), log_killed);
+	if (keeps_device_number(p))
+		held_lock_kill_users(p->fs, mount_minor(p->mount), log_killed);
 	if (err) {
 		logfile(LOG_ID_STOP_FAILED, "%s: %s", p->place.path, vs_err_text(err));
 		background_failed(vs_err_text(err));
