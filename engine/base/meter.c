@@ -3,7 +3,6 @@
 #include "engine/base/assert.h"
 #include "engine/base/bytes.h"
 
-#define PROBES 16u
 #define BLOCK_ITEM_LEN (METER_CELL_LEN + METER_COUNTS_LEN)
 
 _Static_assert(METER_CELLS < METER_BLOCK_TAG, "a tag tells the two kinds of items apart");
@@ -56,34 +55,32 @@ void meter_init(struct meter *m)
 
 void meter_fini(struct meter *m)
 {
+	hash_fini(&m->used);
 	mutex_fini(&m->mutex);
 }
 
-/* After a partial report a block may get a second slot, which only costs an item. */
-static struct meter_slot *find_slot(struct meter *m, uint64_t block_end) REQUIRES(m->mutex)
+static struct meter_slot *find_slot(struct meter *m, uint64_t first_id) REQUIRES(m->mutex)
 {
-	const uint64_t hash = block_end * UINT64_C(0x9e3779b97f4a7c15) >> 32;
+	struct meter_slot *s = hash_find(&m->used, first_id);
 
-	for (uint64_t probe = 0; probe < PROBES; probe++) {
-		struct meter_slot *s = &m->slot[(hash + probe) % METER_SLOTS];
-
-		if (!s->block_end || s->block_end == block_end)
-			return s;
+	if (!s && m->used.count >= METER_SLOTS) {
+		first_id = METER_UNKNOWN_ID;
+		s = hash_find(&m->used, first_id);
 	}
-	return &m->slot[METER_SLOTS];
+	if (!s) {
+		s = &m->slot[m->used.count];
+		hash_add(&m->used, &s->link, first_id);
+	}
+	return s;
 }
 
 void meter_add(struct meter *m, unsigned kind, uint64_t id, const struct meter_counts *c)
 {
-	const uint64_t block_end = id / METER_ID_BLOCK + 1;
 	const unsigned first = kind * METER_KIND_CELLS, bucket = hist_bucket_of(c->duration_ns);
-	struct meter_slot *s;
 
 	vs_assert(kind < METER_KINDS && c->operations <= 1);
 	mutex_lock(&m->mutex);
-	s = find_slot(m, block_end);
-	s->block_end = block_end;
-	meter_counts_add(&s->counts, c);
+	meter_counts_add(&find_slot(m, id - id % METER_ID_BLOCK)->counts, c);
 	m->latency.cell[first + bucket] += c->operations;
 	m->latency.cell[first + HIST_BUCKETS] += c->duration_ns;
 	m->has_news = true;
@@ -104,16 +101,14 @@ static void take_items(struct meter *m, struct writer *w) REQUIRES(m->mutex)
 		writer_le64(w, m->latency.cell[i]);
 		m->latency.cell[i] = 0;
 	}
-	for (uint32_t i = 0; i <= METER_SLOTS && has_room(w); i++) {
-		struct meter_slot *s = &m->slot[i];
+	while (m->used.count && has_room(w)) {
+		struct meter_slot *s = &m->slot[m->used.count - 1];
 
-		if (!s->block_end)
-			continue;
 		writer_le16(w, METER_BLOCK_TAG);
-		writer_le64(w, i < METER_SLOTS ? (s->block_end - 1) * METER_ID_BLOCK
-					       : METER_UNKNOWN_ID);
+		writer_le64(w, s->link.key);
 		meter_counts_encode(w, &s->counts);
-		*s = (struct meter_slot){0};
+		hash_remove(&m->used, &s->link);
+		s->counts = (struct meter_counts){0};
 	}
 	m->has_news = !has_room(w);
 }

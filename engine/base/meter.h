@@ -14,6 +14,7 @@
 #ifndef VS_BASE_METER_H
 #define VS_BASE_METER_H
 
+#include "engine/base/hash.h"
 #include "engine/base/hist.h"
 #include "engine/base/thread.h"
 
@@ -24,7 +25,7 @@ struct reader;
 struct writer;
 
 #define METER_ID_BLOCK 4096u
-#define METER_SLOTS 4096u           /* blocks between two reports; a power of two */
+#define METER_SLOTS 4096u           /* blocks between two reports */
 #define METER_UNKNOWN_ID UINT64_MAX /* stands for the blocks that have found no slot */
 #define METER_BLOCK_TAG UINT16_MAX
 #define METER_REPORT_MAX (32u << 10)
@@ -61,7 +62,7 @@ struct meter_item {
 bool meter_next_item(struct reader *r, struct meter_item *out);
 
 struct meter_slot {
-	uint64_t block_end; /* id / METER_ID_BLOCK + 1; 0: free */
+	struct hash_link link; /* its key is the id that is reported */
 	struct meter_counts counts;
 };
 
@@ -69,7 +70,8 @@ struct meter_slot {
 struct meter {
 	struct mutex mutex;
 	bool has_news GUARDED_BY(mutex);
-	struct meter_slot slot[METER_SLOTS + 1] GUARDED_BY(mutex); /* the last: all others */
+	struct meter_slot slot[METER_SLOTS + 1] GUARDED_BY(mutex); /* one is for all other blocks */
+	struct hash used GUARDED_BY(mutex);                        /* the first slots */
 	struct meter_latency latency GUARDED_BY(mutex);
 };
 
