@@ -203,7 +203,7 @@ static bool sweep_keys(struct fs *fs, enum key_kind kind, uint64_t *id, uint64_t
 static void sweep(struct fs *fs)
 {
 	struct background *b = fs->background;
-	const uint32_t failures = lock_failures(fs);
+	const uint32_t failures = fs->lock_failures;
 	const bool takes_all = failures != b->swept_failures;
 
 	if (takes_all)

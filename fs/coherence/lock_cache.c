@@ -21,12 +21,6 @@ struct lock_cache {
 	struct spans ranges[LOCK_RANGES];
 };
 
-/* At the end of the mount, the kernel has not released the mapping, and keeps its last stores. */
-static bool has_lost_stores(const struct fs *fs, const struct inode *i)
-{
-	return fs->ending || i->lacks_stores;
-}
-
 enum vs_err lock_store(struct fs *fs, struct inode *i, struct object_lock *want, bool unlock)
 {
 	struct vfs_call c = {0};
@@ -38,8 +32,9 @@ enum vs_err lock_store(struct fs *fs, struct inode *i, struct object_lock *want,
 
 	want->session = fs->session;
 	want->may_mark = replica_clustered(fs->replica) && !replica_is_read_only(fs->replica);
+	/* At the end of the mount, the kernel keeps the last stores of a mapping (V34). */
 	want->lacks_stores = unlock && object_lock_is_mapping(want) && want->may_mark &&
-			     (want->lacks_stores || has_lost_stores(fs, i)); /* V34 */
+			     (want->lacks_stores || fs->ending || i->lacks_stores);
 	update_begin(&u, fs, &c, NULL);
 	do {
 		u.txn.use_reserve = true;
@@ -52,7 +47,7 @@ enum vs_err lock_store(struct fs *fs, struct inode *i, struct object_lock *want,
 			err = cache_fresh_open_files(fs);
 	} while (update_again(&u, &err) || (!err && is_partial));
 	lock_queue_note_change(fs, i->id);
-	fs->coherence->locks->failures += err && err != VS_ERR_BUSY;
+	fs->lock_failures += err && err != VS_ERR_BUSY;
 	/* after no answer the last lock may go at any time: that is no loss */
 	if (unlock && (err || hold_find(fs, &k, KEY_LOCK_HOLDER, i->id)))
 		i->locked = false;

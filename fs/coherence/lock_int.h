@@ -36,10 +36,8 @@ struct holder {
 struct lock_table {
 	_Atomic uint32_t count[HOLDER_STATES];
 	_Atomic uint32_t lost_closes; /* of handles that have lost a lock */
-	_Atomic uint32_t failures;    /* lock_failures */
 	_Atomic bool reclaiming;
 	struct vfs_handle root; /* of lock_root_take; it is in no list of its inode */
-	struct worker sender;   /* of places */
 	struct mutex mutex;     /* of what follows; functions that take a holder need it */
 	struct hash holders;
 	LIST_HEAD(lock_waits, lock_wait) waits;

@@ -34,7 +34,7 @@ static struct lock_place *add_place(struct fs *fs, const struct lock_place *plac
 	    array_reserve(t->places, t->place_cap, t->place_count + 1)) {
 		p = &t->places[t->place_count++];
 		*p = *place;
-		worker_wake(&t->sender);
+		worker_wake(&fs->lock_sender);
 	}
 	if (p)
 		p->renewed_ms = now_ms;
@@ -60,7 +60,7 @@ static void revise(struct fs *fs, uint64_t id, const struct lock_place *gone)
 	for (uint32_t n = 0; n < t->place_count; n++) {
 		if (t->places[n].id == id && t->places[n].state == PLACE_RESTS) {
 			t->places[n].state = PLACE_DUE;
-			worker_wake(&fs->coherence->locks->sender);
+			worker_wake(&fs->lock_sender);
 		}
 	}
 }
@@ -97,7 +97,7 @@ bool lock_queue_receive(struct fs *fs, struct bytes question)
 		if (!r.bad && (p = add_place(fs, &place)))
 			p->state = PLACE_ARRIVED;
 	}
-	worker_wake(&t->sender);
+	worker_wake(&fs->lock_sender);
 	mutex_unlock(&t->mutex);
 	return p && !r.bad;
 }
@@ -194,7 +194,7 @@ static int by_holder_and_ticket(const void *left, const void *right)
 	return (a->ticket > b->ticket) - (a->ticket < b->ticket);
 }
 
-static uint32_t send_due(void *arg, bool timed_out)
+uint32_t lock_queue_step(void *arg, bool timed_out)
 {
 	struct fs *fs = arg;
 	struct object_lock there;
@@ -220,16 +220,6 @@ static uint32_t send_due(void *arg, bool timed_out)
 	}
 	free(v);
 	return count ? 0 : WORKER_IDLE;
-}
-
-enum vs_err lock_queue_start(struct fs *fs)
-{
-	return worker_start(&fs->coherence->locks->sender, send_due, fs);
-}
-
-void lock_queue_stop(struct fs *fs)
-{
-	(void)worker_stop(&fs->coherence->locks->sender);
 }
 
 /* --- waiting --- */

@@ -70,8 +70,7 @@ void lock_wait_end(struct fs *fs, struct lock_wait *w);
 void lock_queue_note_change(struct fs *fs, uint64_t id);
 /* Answer a QUESTION_PLACES.  False: they are not taken.  Does not block. */
 bool lock_queue_receive(struct fs *fs, struct bytes question);
-/* The thread that sends places on.  VS_ERR_NOMEM. */
-enum vs_err VS_MUST_USE lock_queue_start(struct fs *fs);
-void lock_queue_stop(struct fs *fs);
+/* For fs->lock_sender: send places on. */
+uint32_t lock_queue_step(void *arg, bool timed_out);
 
 #endif

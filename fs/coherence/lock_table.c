@@ -15,7 +15,6 @@ enum vs_err lock_table_new(struct lock_table **out)
 	if (!t)
 		return VS_ERR_NOMEM;
 	mutex_init(&t->mutex);
-	worker_init(&t->sender);
 	*out = t;
 	return VS_OK;
 }
@@ -27,7 +26,6 @@ void lock_table_free(struct lock_table *t)
 	vs_assert(!t->holders.count); /* each has gone with its handle */
 	hash_fini(&t->holders);
 	free(t->places);
-	worker_fini(&t->sender);
 	mutex_fini(&t->mutex);
 	free(t);
 }

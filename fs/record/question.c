@@ -89,7 +89,8 @@ uint8_t question_answer(void *arg, struct bytes question)
 	struct question q;
 
 	if (!decode(question, &q))
-		return 0;
+		return question.len && *(const uint8_t *)question.p == QUESTION_PLACES &&
+		       lock_queue_receive(arg, question);
 	if (q.kind == QUESTION_FCNTL || q.kind == QUESTION_FLOCK)
 		return (uint8_t)lock_fate(arg, &q);
 	if (q.kind == QUESTION_OPEN)
