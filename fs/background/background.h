@@ -4,7 +4,7 @@
  * The committer sends queued notifications, commits and saves dirty files, and expires /.recovered.
  * The sweeper runs only where holds have a grace period (hold.h).  Compaction is in compact.h.
  *
- * Thread rule: one thread calls each function, and holds no claim.
+ * Thread rule: one thread calls each function, and holds no inode lock.
  */
 #ifndef VS_FS_BACKGROUND_H
 #define VS_FS_BACKGROUND_H

@@ -21,7 +21,7 @@
 #define LOCKED_FILES_PER_PASS 64u
 #define MS INT64_C(1000000)
 
-/* Unlinked or owned files whose keys go together, claimed in ascending order. */
+/* Unlinked or owned files whose keys go together; their inodes are locked in ascending order. */
 struct batch {
 	enum key_kind kind;
 	uint32_t count;
@@ -94,7 +94,7 @@ static bool is_in_memory(struct fs *fs, uint64_t id)
 
 static enum vs_err VS_MUST_USE sweep_key(struct fs *fs, const struct key *k, struct batch *b)
 {
-	uint64_t id = get_be64(k->b + 9), file = id & ~OBJECT_OWNER_BIT, claimed;
+	uint64_t id = get_be64(k->b + 9), file = id & ~OBJECT_OWNER_BIT, locked;
 	enum vs_err err;
 	struct inode *i;
 	bool prunes;
@@ -122,17 +122,16 @@ static enum vs_err VS_MUST_USE sweep_key(struct fs *fs, const struct key *k, str
 	prunes = k->b[0] == KEY_UNLINKED &&
 		 known_name_of(reference_table(fs), id, &(struct known_name){0});
 	/* Nothing here uses an old version of a file that is not in memory. */
-	claimed = k->b[0] == KEY_UNLINKED && !is_in_memory(fs, file) ? id : file;
-	err = (claimed == id && !prunes) || k->b[0] == KEY_LOCK_HOLDER ? VS_OK : sweep_batch(fs, b);
+	locked = k->b[0] == KEY_UNLINKED && !is_in_memory(fs, file) ? id : file;
+	err = (locked == id && !prunes) || k->b[0] == KEY_LOCK_HOLDER ? VS_OK : sweep_batch(fs, b);
 	if (prunes)
 		reference_prune(fs, id);
 	if (!err)
-		err = inode_get(&fs->table, claimed, &i);
+		err = inode_get(&fs->table, locked, &i);
 	if (err)
 		return err;
-	/* The claimant may be waiting for space that a later key holds.  The next pass comes back.
-	 */
-	if (!fs_claim_for_background(fs, i)) {
+	/* The lock's holder may wait for space that a later key holds.  The next pass returns. */
+	if (!fs_lock_for_background(fs, i)) {
 		inode_put(&fs->table, i);
 		return VS_OK;
 	}
@@ -143,7 +142,7 @@ static enum vs_err VS_MUST_USE sweep_key(struct fs *fs, const struct key *k, str
 	} else if (!orphan_is_needed(i, id) && !is_aside(fs, file, id) &&
 		   !aside_keeps_copy(fs, file, id) &&
 		   !(k->b[0] == KEY_UNLINKED && reference_exists(fs, id))) {
-		if (k->b[0] == KEY_UNLINKED && claimed == id)
+		if (k->b[0] == KEY_UNLINKED && locked == id)
 			return add_to_batch(fs, b, i);
 		err = object_sweep_key(fs->keys, k, NULL);
 	}
@@ -158,7 +157,7 @@ static bool note_id(void *id, struct bytes key, struct bytes value)
 	return true;
 }
 
-/* Where a pass ends.  Writers can stage new contents faster than it gets their claims. */
+/* Where a pass ends.  Writers can stage new contents faster than it gets their inode locks. */
 static uint64_t last_id(struct fs *fs, enum key_kind kind)
 {
 	struct key prefix;

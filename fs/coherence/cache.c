@@ -293,7 +293,7 @@ enum vs_err cache_stat_entry(struct fs *fs, const struct lookup *l, uint64_t id,
 			     struct vfs_attr *out)
 {
 	const bool is_withheld = (!l->is_listed && delegation_is_withheld(fs, id)) ||
-				 capability_holds_up_claim(fs, id, CLAIM_SOON_MS);
+				 capability_holds_up_ilock(fs, id, ILOCK_SOON_MS);
 	struct grant grant = {0};
 	struct object o;
 	enum vs_err err;

@@ -50,9 +50,9 @@ enum vs_err lock_store(struct fs *fs, struct inode *i, struct object_lock *want,
 	fs->lock_failures += err && err != VS_ERR_BUSY;
 	/* after no answer the last lock may go at any time: that is no loss */
 	if (unlock && (err || hold_find(fs, &k, KEY_LOCK_HOLDER, i->id)))
-		i->locked = false;
+		i->has_locks = false;
 	else if (!unlock && !err)
-		i->locked = true;
+		i->has_locks = true;
 	if (!unlock && !err && object_lock_is_mapping(want))
 		i->lacks_stores = false;
 	if (!unlock && !err && !want->usage)
@@ -89,7 +89,7 @@ enum vs_err lock_cache_end(struct fs *fs, struct inode *i)
 	if (!cache || !cache->until_ms)
 		return VS_OK;
 	for (uint32_t r = 0; r < LOCK_RANGES; r++) {
-		for (uint32_t n = 0; n < cache->ranges[r].count && i->locked && !err; n++) {
+		for (uint32_t n = 0; n < cache->ranges[r].count && i->has_locks && !err; n++) {
 			struct span s = cache->ranges[r].v[n];
 			struct object_lock l = {.write = r == LOCK_WRITE,
 						.owner = cache->owner,
@@ -130,7 +130,7 @@ static enum vs_err VS_MUST_USE try_to_begin(struct fs *fs, struct inode *i,
 	uint64_t none = 0;
 	enum vs_err err;
 
-	if (i->locked || cache->streak < STREAK_MIN || fs_now_ms(fs) < cache->shared_ms ||
+	if (i->has_locks || cache->streak < STREAK_MIN || fs_now_ms(fs) < cache->shared_ms ||
 	    !atomic_compare_exchange_strong(&fs->coherence->cached_locks[i->id % LOCK_CACHES],
 					    &none, i->id))
 		return VS_OK;
@@ -163,7 +163,7 @@ enum vs_err lock_cache_change(struct fs *fs, struct inode *i, struct object_lock
 	if (cover.until_ms && !cover.object)
 		cache->shared_ms = now + SHARED_MS;
 	/* Only the real locks are reclaimed in a later epoch. */
-	if (!same || !i->locked || fs->lock_epoch > i->lock_epoch || now >= cache->until_ms ||
+	if (!same || !i->has_locks || fs->lock_epoch > i->lock_epoch || now >= cache->until_ms ||
 	    now < cache->shared_ms ||
 	    cache->ranges[LOCK_READ].count + cache->ranges[LOCK_WRITE].count >= RANGES_MAX)
 		err = lock_cache_end(fs, i);
@@ -189,7 +189,7 @@ static void end_after(struct fs *fs, uint64_t id, uint64_t now)
 
 	if (!i)
 		return;
-	inode_claim(&fs->table, i);
+	inode_lock(&fs->table, i);
 	if (i->lock_cache && now >= i->lock_cache->until_ms)
 		(void)lock_cache_end(fs, i);
 	inode_give(&fs->table, i);

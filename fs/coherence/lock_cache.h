@@ -10,7 +10,7 @@
  * A transaction makes the mount apply all earlier commits, as V23 needs.  A lock that is granted
  * without one costs a barrier instead, unless the read lease covers all open files.
  *
- * Thread rule: functions that take an inode need its claim.
+ * Thread rule: functions that take an inode need the inode lock.
  */
 #ifndef VS_FS_LOCK_CACHE_H
 #define VS_FS_LOCK_CACHE_H
@@ -31,7 +31,7 @@ enum vs_err lock_cache_end(struct fs *fs, struct inode *i);
 enum vs_err VS_MUST_USE lock_cache_give_way(struct fs *fs, struct inode *i);
 /* lock_cache_end, and forget the past requests: the file is not open any more. */
 void lock_cache_free(struct fs *fs, struct inode *i);
-/* End the caches whose time is over; no claim is held.  False: none is left. */
+/* End the caches whose time is over; no inode lock is held.  False: none is left. */
 bool lock_cache_expire(struct fs *fs);
 
 #endif

@@ -6,7 +6,7 @@
  * has ended, the locks that the session still has move to a new one.  The others are lost,
  * and changes fail until their handles are released.
  *
- * Thread rule: thread-safe.  No claim is taken, so callers may hold any.
+ * Thread rule: thread-safe.  No inode lock is taken, so callers may hold any.
  */
 #ifndef VS_FS_LOCK_LOSS_H
 #define VS_FS_LOCK_LOSS_H

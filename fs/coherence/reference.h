@@ -32,7 +32,7 @@ struct known *reference_table(struct fs *fs);
 /* Call before answering the kernel with this entry. */
 void reference_add(struct fs *fs, uint64_t dir, const char *name, const struct vfs_attr *a);
 
-/* Have the kernel drop the names of a file that has lost its last one.  No claim may be held. */
+/* Have the kernel drop the names of a file that has lost its last one.  Hold no inode lock. */
 void reference_prune(struct fs *fs, uint64_t id);
 /* Whether the kernel has the file.  Does not block. */
 bool reference_exists(struct fs *fs, uint64_t id);

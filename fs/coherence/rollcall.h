@@ -3,10 +3,10 @@
  *
  * A snapshot, a backup and veristore-admin sync need what every mount has in memory (V32).  The
  * asker repeats its question, with a number of its own as the `owner`, until each mount has
- * reported the outcome.  A mount does that work in a thread of its own, because it waits for claims
- * and for other mounts.
+ * reported the outcome.  A mount does that work in a thread of its own, because it waits for inode
+ * locks and for other mounts.
  *
- * Thread rule: thread-safe; no claim is held.
+ * Thread rule: thread-safe; no inode lock is held.
  */
 #ifndef VS_FS_ROLLCALL_H
 #define VS_FS_ROLLCALL_H

@@ -25,7 +25,7 @@ struct suspect_query {
 
 /* Call after the event.  It does nothing unless the file is open for reading. */
 void suspect_add(struct fs *fs, struct inode *i, enum suspicion kind);
-/* Call after the last such handle has gone, with the claim. */
+/* Call after the last such handle has gone, with the inode lock. */
 void suspect_forget(struct fs *fs, struct inode *i);
 /* How many files are due, but at most `most`.  ids gets them, or is NULL. */
 size_t suspect_find(struct fs *fs, const struct suspect_query *q, size_t most, uint64_t *ids);

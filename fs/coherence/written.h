@@ -12,7 +12,7 @@
  * reply may give a larger size while that page can lack a direct write.  Beside other handles,
  * that write raises the size itself, since a reply would clear the page under a later write.
  *
- * Thread rule: thread-safe.  The inode is claimed, and may be released meanwhile, unless noted.
+ * Thread rule: thread-safe.  The inode lock is held, and may be released meanwhile, unless noted.
  */
 #ifndef VS_FS_WRITTEN_H
 #define VS_FS_WRITTEN_H
@@ -42,7 +42,7 @@ struct written_growth {
 	bool is_raising; /* a write is bringing its size in, and a read may still end at the old one
 			  */
 };
-/* Takes the claim. */
+/* Takes the inode lock. */
 struct written_growth written_last_growth(struct fs *fs, struct inode *i);
 
 /* A range that fallocate has zeroed. */
@@ -50,13 +50,13 @@ void written_zeros(struct fs *fs, const struct vfs_handle *h, uint64_t off, uint
 /*
  * Call before a cached write fails or ends early.  The kernel will read its pages again, even over
  * the stores of a mapping (fuse_send_write_pages), so they are written back now (V31).
- * Takes the claim.
+ * Takes the inode lock.
  */
 void written_failure(struct fs *fs, const struct vfs_handle *h, uint64_t off, uint64_t len);
 
-/* The number of a write of these bytes whose pages are being dropped, or 0.  Takes the claim. */
+/* The number of a write of these bytes whose pages are being dropped, or 0.  Locks the inode. */
 uint64_t written_unfinished(struct fs *fs, const struct vfs_handle *h, uint64_t off, uint64_t len);
-/* Wait for that write, but briefly, because it may need this thread.  Takes the claim. */
+/* Wait for that write, but briefly, because it may need this thread.  Takes the inode lock. */
 void written_await(struct fs *fs, const struct vfs_handle *h, uint64_t off, uint64_t len);
 
 #endif

@@ -22,7 +22,7 @@
 
 #define STEP_KEYS 2048u
 #define FILE_BATCH 256u
-#define CLAIM_MS (8 * CLAIM_SOON_MS) /* for a rewrite */
+#define ILOCK_MS (8 * ILOCK_SOON_MS) /* for a rewrite */
 #define IDLE_MS 500u
 #define SCAN_PAUSE_MS 5u
 #define KEYS_PER_MS 10u   /* of the rest after a pass: it takes a few percent of the time */
@@ -116,9 +116,9 @@ static enum vs_err VS_MUST_USE find_content(struct fs *fs, struct compactor *c,
 	c->window.content = o->content;
 	if (!i)
 		return err;
-	if (inode_draft(i) && inode_try_claim(&fs->table, i, CLAIM_SOON_MS)) {
+	if (inode_draft(i) && inode_trylock(&fs->table, i, ILOCK_SOON_MS)) {
 		err = rewrite_content(fs, i, &(struct record_copy){0}, &c->window.content);
-		inode_unclaim(&fs->table, i);
+		inode_unlock(&fs->table, i);
 	} else if (inode_draft(i)) {
 		c->now.is_unfinished = true;
 	}
@@ -228,7 +228,7 @@ static bool is_worth_rewriting(struct fs *fs, struct compactor *c, struct pressu
 
 /* --- a pass --- */
 
-/* VS_ERR_BUSY: the file is claimed. */
+/* VS_ERR_BUSY: another thread has the inode lock. */
 static enum vs_err VS_MUST_USE rewrite(struct fs *fs, struct compactor *c)
 {
 	struct inode *i;
@@ -237,9 +237,9 @@ static enum vs_err VS_MUST_USE rewrite(struct fs *fs, struct compactor *c)
 	if (err)
 		return err;
 	err = VS_ERR_BUSY;
-	if (inode_try_claim(&fs->table, i, CLAIM_MS)) {
+	if (inode_trylock(&fs->table, i, ILOCK_MS)) {
 		err = window_rewrite(fs, i, &c->window);
-		inode_unclaim(&fs->table, i);
+		inode_unlock(&fs->table, i);
 	}
 	inode_put(&fs->table, i);
 	if (!err)

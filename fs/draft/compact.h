@@ -22,7 +22,7 @@
  * writer's mount as long as space allows.  A client has only the files that it has open for
  * writing, and the more they are, the more bytes have to die before it passes over them.
  *
- * Thread rule: thread-safe.  One thread takes a step at a time, and waits only briefly for a claim.
+ * Thread rule: thread-safe.  One thread takes a step at a time, and waits briefly for inode locks.
  */
 #ifndef VS_FS_COMPACT_H
 #define VS_FS_COMPACT_H

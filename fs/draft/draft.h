@@ -6,7 +6,7 @@
  * exactly the bytes that users wrote are written again, appended ones at the new end.  So no node
  * undoes what another has committed (F94), and none waits for another.
  *
- * Thread rule: the inode is claimed.
+ * Thread rule: the inode lock is held.
  */
 #ifndef VS_FS_DRAFT_H
 #define VS_FS_DRAFT_H

@@ -19,19 +19,19 @@ static bool depends_on_locks(const struct inode *i, const struct vfs_handle *h)
 	return h->locks || h->usage || (inode_draft(i) && h->written && !h->closed);
 }
 
-/* Needs no claim, and without one may be true while the last lock is being given up. */
+/* Without the inode lock, this may be true while the last file lock is being given up. */
 static bool locks_are_gone(struct fs *fs, const struct inode *i)
 {
 	struct key k;
 
-	return i->locked && hold_find(fs, &k, KEY_LOCK_HOLDER, i->id) == VS_ERR_NOENT;
+	return i->has_locks && hold_find(fs, &k, KEY_LOCK_HOLDER, i->id) == VS_ERR_NOENT;
 }
 
 enum vs_err guard_txn_locks(struct fs *fs, struct txn *t, struct inode *i)
 {
 	enum vs_err err = locks_are_gone(fs, i) ? lock_reclaim(fs) : VS_OK;
 
-	if (!err && i->locked)
+	if (!err && i->has_locks)
 		err = require(fs, t, KEY_LOCK_HOLDER, i->id);
 	if (err == VS_ERR_LOST) {
 		const bool was_mapped = handles_use(i, USAGE_MAP);
@@ -48,7 +48,7 @@ enum vs_err guard_txn_locks(struct fs *fs, struct txn *t, struct inode *i)
 			i->kernel.fills++;
 			i->kernel.forced++;
 		}
-		i->locked = false;
+		i->has_locks = false;
 	}
 	return err;
 }
@@ -101,9 +101,9 @@ void guard_check_locks(struct fs *fs, struct inode *i)
 {
 	if (!locks_are_gone(fs, i))
 		return;
-	inode_claim(&fs->table, i);
+	inode_lock(&fs->table, i);
 	guard_check_session(fs, i);
-	inode_unclaim(&fs->table, i);
+	inode_unlock(&fs->table, i);
 }
 
 void guard_check_session(struct fs *fs, struct inode *i)
@@ -160,7 +160,7 @@ enum vs_err guard_txn_unmapped(struct fs *fs, struct txn *t, const struct inode 
 	struct capability mapper = {0};
 	enum vs_err err;
 
-	if (!fs->is_shared || (i->locked && handles_use(i, USAGE_MAP)))
+	if (!fs->is_shared || (i->has_locks && handles_use(i, USAGE_MAP)))
 		return VS_OK;
 	/* The condition first: a mapping that begins between the two reads then fails it. */
 	err = object_txn_if_usage_unchanged(fs->keys, t, i->id);

@@ -9,7 +9,7 @@
  * A transaction without an answer may have happened, or may yet.  Its draft is given up and never
  * proposed again (V11): the error is reported, and the change happened once at most (F97).
  *
- * Thread rule: the inode is claimed.
+ * Thread rule: the inode lock is held.
  */
 #ifndef VS_FS_GUARD_H
 #define VS_FS_GUARD_H
@@ -30,7 +30,7 @@ enum vs_err VS_MUST_USE guard_txn_draft(struct fs *fs, struct txn *t, struct ino
  */
 enum vs_err VS_MUST_USE guard_check_creator(struct fs *fs, const struct inode *i,
 					    const struct object *o);
-/* VS_ERR_TXTBSY, VS_ERR_BUSY: another node has one of these RIGHTS_OF_USERS.  Needs no claim. */
+/* VS_ERR_TXTBSY, VS_ERR_BUSY: another node has such RIGHTS_OF_USERS.  Needs no inode lock. */
 enum vs_err VS_MUST_USE guard_check_users(struct fs *fs, uint64_t id, uint32_t rights);
 /*
  * t changes the file's data: make it fail if another node maps the file first.  VS_ERR_BUSY: one
@@ -54,7 +54,7 @@ void guard_give_up(struct fs *fs, struct inode *i, enum vs_err err);
 
 /* Call before a new handle is added: what is lost by then costs only the older ones. */
 void guard_check_session(struct fs *fs, struct inode *i);
-/* The same before a handle writes or locks, if the locks have gone.  Call it without the claim. */
+/* The same before a handle writes or locks, if the file locks have gone.  Hold no inode lock. */
 void guard_check_locks(struct fs *fs, struct inode *i);
 /* Whether the file is being created or replaced, so that its writes count only as a whole. */
 bool guard_is_new_version(const struct inode *i);

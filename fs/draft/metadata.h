@@ -12,7 +12,7 @@
  *
  *   user.s3.outdated   "1" (the version)
  *
- * Thread rule: functions that take an inode need its claim; the others are thread-safe.
+ * Thread rule: functions that take an inode need the inode lock; the others are thread-safe.
  */
 #ifndef VS_FS_METADATA_H
 #define VS_FS_METADATA_H

@@ -63,15 +63,15 @@ struct window {
 
 /*
  * Examine the first window with data from off on, and add its shared chunks to `tally` unless that
- * is NULL.  Needs no claim.  VS_ERR_END: there is none.
+ * is NULL.  Needs no inode lock.  VS_ERR_END: there is none.
  */
 enum vs_err VS_MUST_USE window_survey(struct fs *fs, struct window *w, uint64_t off,
 				      struct shared_chunks *tally);
-/* The content of the claimed file that this mount may rewrite.  VS_ERR_END: there is none. */
+/* The content of the locked inode that this mount may rewrite.  VS_ERR_END: there is none. */
 enum vs_err VS_MUST_USE rewrite_content(struct fs *fs, struct inode *i, struct record_copy *r,
 					uint64_t *content);
 /*
- * Survey the window again, and store its movable extents.  The file is claimed.  It may use the
+ * Survey the window again, and store its movable extents.  The inode is locked.  It may use the
  * room for compaction.  VS_ERR_COND, _CHANGED, _STALE: another mount has changed the file.
  */
 enum vs_err VS_MUST_USE window_rewrite(struct fs *fs, struct inode *i, struct window *w);

@@ -13,7 +13,7 @@
  * than it could carry.  That commits a large update in place in one transaction, at a cost that
  * does not depend on the size of the file.
  *
- * Thread rule: the inode is claimed.  Nothing else runs during new, stop and free.
+ * Thread rule: the inode lock is held.  Nothing else runs during new, stop and free.
  */
 #ifndef VS_FS_STAGE_H
 #define VS_FS_STAGE_H

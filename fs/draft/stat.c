@@ -38,7 +38,7 @@ static void add_inode_state(struct inode *i, struct vfs_attr *out)
 	out->volatile_ |= i->crashed_readers != 0;
 }
 
-/* d: the draft of the claimed inode, or NULL. */
+/* d: the draft of the locked inode, or NULL. */
 static enum vs_err VS_MUST_USE read_attr(struct fs *fs, uint64_t id, const struct draft *d,
 					 struct vfs_attr *out)
 {
@@ -82,9 +82,9 @@ enum vs_err vfs_getattr(struct fs *fs, uint64_t id, struct vfs_attr *out)
 
 	/* It has a draft, is being removed, or is a removed directory that is still in use. */
 	if (err == VS_ERR_NOENT && (i || (i = inode_find(&fs->table, id)))) {
-		inode_claim(&fs->table, i);
+		inode_lock(&fs->table, i);
 		err = draft_stat(fs, i, out);
-		inode_unclaim(&fs->table, i);
+		inode_unlock(&fs->table, i);
 	} else if (!err && i) {
 		add_inode_state(i, out);
 	}

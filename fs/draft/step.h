@@ -8,7 +8,7 @@
  * All functions return VS_ERR_CHANGED if the draft must be rebased first, and those of
  * guard_outcome.
  *
- * Thread rule: the inode is claimed.
+ * Thread rule: the inode lock is held.
  */
 #ifndef VS_FS_STEP_H
 #define VS_FS_STEP_H
@@ -73,7 +73,7 @@ enum vs_err VS_MUST_USE step_cut(struct fs *fs, struct inode *i, struct draft *d
  * keys in turn.  They go with the session, like any hold.  So each is put before its first step,
  * and one that is missing proves nothing.
  *
- * These functions (receipt.c) need no claim.
+ * These functions (receipt.c) need no inode lock.
  */
 
 /* A content id for one step of that file.  0: there is none, so its outcome would be unknown. */

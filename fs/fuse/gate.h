@@ -16,10 +16,10 @@
  * if no further one can be had, does it wait where it is.
  *
  * It keeps no directory locked.  The kernel has that lock around unlink, rmdir, rename and link.
- * If an operand is *withheld*, by a silent mount or by a thread that waits for one with its claim,
- * these get ESTALE, and the kernel begins the call again (retry_estale).  Its check of the
- * directory's permissions precedes the lock, so that GETATTR waits instead.  Until it has come, no
- * reply lets the kernel cache them.
+ * If an operand is *withheld*, by a silent mount or by a thread that waits for such a mount and has
+ * the inode lock, these get ESTALE, and the kernel begins the call again (retry_estale).  Its check
+ * of the directory's permissions precedes the lock, so that GETATTR waits instead.  Until it has
+ * come, no reply lets the kernel cache them.
  *
  * A directory that changes its parent is checked under the locks, after the lookup of the new name
  * (vfs_rename).  So the first GETATTR of a withheld directory is treated likewise, if its caller

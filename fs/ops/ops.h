@@ -1,7 +1,7 @@
 /*
  * ops: what the operations share with each other, and with restores of snapshots.
  *
- * Thread rule: thread-safe; functions that take an inode need its claim.
+ * Thread rule: thread-safe; functions that take an inode need the inode lock.
  */
 #ifndef VS_FS_OPS_H
 #define VS_FS_OPS_H
@@ -44,7 +44,7 @@ enum vs_err VS_MUST_USE dir_txn_change(struct fs *fs, struct txn *t, uint64_t di
 enum vs_err VS_MUST_USE dir_txn_inherit(struct fs *fs, const struct vfs_call *c, struct txn *t,
 					uint64_t acl_dir, const struct object *parent, uint64_t id,
 					uint32_t granted, struct object *o);
-/* Ask the condition about the claimed object i with this record; i NULL: about a free name. */
+/* Ask the condition about the locked inode i with this record; i NULL: about a free name. */
 enum vs_err VS_MUST_USE dir_check_condition(struct fs *fs, struct vfs_condition condition,
 					    const struct inode *i, const struct object *o);
 /*
@@ -108,7 +108,7 @@ static inline size_t clip(uint64_t size, uint64_t off, size_t len)
 /* Whether the caller belongs to the group. */
 bool attr_in_group(const struct vfs_call *c, uint32_t gid);
 /*
- * Call before the content of the claimed inode changes.  Removes security.capability,
+ * Call before the content of the locked inode changes.  Removes security.capability,
  * VFS_XATTR_DIGEST, and the set-id bits that the caller may not keep.  VS_ERR_PERM: the object has
  * one of the flags in `forbidden`.  end: the content changes only if it is shorter; or UINT64_MAX.
  */

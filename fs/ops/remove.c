@@ -100,7 +100,7 @@ void dir_delete(struct fs *fs, struct inode *i)
 }
 
 struct removal {
-	struct update u; /* its inode is that of the object, and claimed */
+	struct update u; /* its inode is that of the object, and locked */
 	uint64_t dir;
 	struct bytes name;
 	struct object_entry e;
@@ -108,7 +108,7 @@ struct removal {
 	struct object o;
 };
 
-/* Look the name up, and claim and read its object. */
+/* Look the name up, lock its inode and read its object. */
 static enum vs_err VS_MUST_USE load(struct fs *fs, struct removal *r, bool is_dir)
 {
 	enum vs_err err;
@@ -123,7 +123,7 @@ static enum vs_err VS_MUST_USE load(struct fs *fs, struct removal *r, bool is_di
 	err = is_dir ? cache_fresh_child(fs, r->e.object) : VS_OK;
 	if (!err)
 		err = record_get(fs, r->e.object, &r->raw, &r->o);
-	/* It went between the lookup and the claim. */
+	/* It went between the lookup and inode_take. */
 	if (err)
 		return err == VS_ERR_NOENT ? VS_ERR_COND : err;
 	if (S_ISDIR(r->o.mode) == is_dir)

@@ -65,14 +65,14 @@ enum vs_err files_share(struct fs *fs, struct vfs_call *c, struct vfs_handle *fr
 
 	*done = len;
 	if (!err) {
-		inode_claim(&fs->table, to->inode);
+		inode_lock(&fs->table, to->inode);
 		update_begin(&u, fs, c, to->inode);
 		do {
 			err = handle_is_lost(to) ? VS_ERR_LOST : commit_all(fs, to->inode, c);
 			if (!err)
 				err = txn_splice(&u, from->inode->id, off, done);
 		} while (update_again(&u, &err));
-		inode_unclaim(&fs->table, to->inode);
+		inode_unlock(&fs->table, to->inode);
 	}
 	if (err)
 		*done = 0;

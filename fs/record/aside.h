@@ -5,7 +5,7 @@
  * nodes read that version from then on.  The version before a truncation is kept until the
  * truncating handle is released.  Neither changes what the name shows after a crash (P2).
  *
- * Thread rule: functions that take an inode or a handle need its claim.
+ * Thread rule: functions that take an inode or a handle need the inode lock.
  */
 #ifndef VS_FS_ASIDE_H
 #define VS_FS_ASIDE_H
@@ -26,15 +26,15 @@ enum vs_err VS_MUST_USE aside_txn_touch(struct fs *fs, struct txn *t, const stru
 
 /* t replaces version o.  True: the truncating handle keeps it, and t notes that. */
 bool aside_txn_previous(struct fs *fs, struct txn *t, struct inode *i, const struct object *o);
-/* Stop keeping that version; needs no claim. */
+/* Stop keeping that version; needs no inode lock. */
 enum vs_err aside_drop_previous(struct fs *fs, uint64_t version);
 
 /* --- committed_copy.c --- */
 
 /*
- * t replaces or removes file id, which is claimed and has record o.  If that shows another mount's
- * unfinished version, t also adds a copy of the committed one to /.recovered (P2).  The file does
- * not change, because it may be open.  A disk that is too full gets no copy (P7).
+ * t replaces or removes file id, which has a locked inode and record o.  If that shows another
+ * mount's unfinished version, t also adds a copy of the committed one to /.recovered (P2).  The
+ * file does not change, because it may be open.  A disk that is too full gets no copy (P7).
  * dir: that of the file's name, or 0.  VS_ERR_COND: read the record again.
  */
 enum vs_err VS_MUST_USE aside_txn_recover_committed(struct fs *fs, struct txn *t, uint64_t id,
@@ -42,7 +42,7 @@ enum vs_err VS_MUST_USE aside_txn_recover_committed(struct fs *fs, struct txn *t
 /* Whether this content is such a copy, for which t may still be repeated. */
 bool aside_keeps_copy(struct fs *fs, uint64_t file, uint64_t content);
 
-/* --- recovered.c; these take no claim --- */
+/* --- recovered.c; these take no inode lock --- */
 
 /* With a volume, they free its quota.  With 0, they free the disk, in any volume. */
 

@@ -83,10 +83,10 @@ void atime_flush(struct fs *fs, struct inode **v, uint32_t count)
 		if ((err == VS_ERR_COND || err == VS_ERR_TOOBIG) && count > 1)
 			(void)!write_atimes(fs, &v[n], 1);
 		/* a writer who comes now must find it on the list, or put it there */
-		if (fs_claim_for_background(fs, v[n])) {
+		if (fs_lock_for_background(fs, v[n])) {
 			atime_drop(fs, v[n]);
 			atime_unlist(fs, v[n]);
-			inode_unclaim(&fs->table, v[n]);
+			inode_unlock(&fs->table, v[n]);
 		}
 		inode_put(&fs->table, v[n]);
 	}

@@ -194,12 +194,12 @@ bool capability_may_be_own(struct fs *fs, uint64_t id, uint32_t rights)
 	return search(fs, &s) || s.found.session == fs->session;
 }
 
-bool capability_holds_up_claim(struct fs *fs, uint64_t id, uint32_t ms)
+bool capability_holds_up_ilock(struct fs *fs, uint64_t id, uint32_t ms)
 {
 	struct inode *i = inode_find(&fs->table, id);
 	const bool may_wait =
-		i && i->claimant && capability_is_held(fs, id, RIGHTS_OF_OWNERS | RIGHTS_OF_USERS);
-	const bool is_free = may_wait && inode_try_claim(&fs->table, i, ms);
+		i && i->locker && capability_is_held(fs, id, RIGHTS_OF_OWNERS | RIGHTS_OF_USERS);
+	const bool is_free = may_wait && inode_trylock(&fs->table, i, ms);
 
 	(is_free ? inode_give : inode_put)(&fs->table, i);
 	return may_wait && !is_free;

@@ -7,7 +7,7 @@
  * that the holder is at work: with five messages in the first second, and fewer later.
  *
  * A mount gives up its own share of a file before it waits, and serves recalls in a thread that
- * waits for no claim (question.h).  So two mounts do not wait for each other.
+ * waits for no inode lock (question.h).  So two mounts do not wait for each other.
  *
  * Thread rule: thread-safe.  On a single node, nobody else holds anything.
  */
@@ -55,8 +55,8 @@ bool capability_is_held(struct fs *fs, uint64_t id, uint32_t rights);
 bool capability_may_be_held(struct fs *fs, uint64_t id, uint32_t rights);
 /* The second for this mount's session. */
 bool capability_may_be_own(struct fs *fs, uint64_t id, uint32_t rights);
-/* Whether the file stays claimed for ms, by a thread that may be waiting for another mount. */
-bool capability_holds_up_claim(struct fs *fs, uint64_t id, uint32_t ms);
+/* Whether the inode stays locked for ms, by a thread that may be waiting for another mount. */
+bool capability_holds_up_ilock(struct fs *fs, uint64_t id, uint32_t ms);
 
 /* --- recalling --- */
 

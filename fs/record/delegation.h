@@ -13,8 +13,8 @@
  * changed, is not taken for DELEGATION_SHARED_MS.  Nothing is queued without a valid lease, or
  * when space is short.
  *
- * Thread rule: thread-safe, but for new, free, start and stop.  No claim is taken, so callers may
- * hold any, and a recall waits for none.  On a single node, nothing is ever delegated.
+ * Thread rule: thread-safe, but for new, free, start and stop.  No inode lock is taken, so callers
+ * may hold any, and a recall waits for none.  On a single node, nothing is ever delegated.
  */
 #ifndef VS_FS_DELEGATION_H
 #define VS_FS_DELEGATION_H

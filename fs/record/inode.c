@@ -16,7 +16,7 @@ void inode_table_init(struct inode_table *t)
 	*t = (struct inode_table){.dirty = TAILQ_HEAD_INITIALIZER(t->dirty)};
 	for (uint32_t i = 0; i < INODE_STRIPES; i++) {
 		mutex_init(&t->stripe[i].lock);
-		cond_init(&t->stripe[i].claim_free);
+		cond_init(&t->stripe[i].unlocked);
 	}
 	mutex_init(&t->dirty_lock);
 }
@@ -26,7 +26,7 @@ void inode_table_fini(struct inode_table *t)
 	for (uint32_t i = 0; i < INODE_STRIPES; i++) {
 		vs_assert(!t->stripe[i].by_id.count);
 		hash_fini(&t->stripe[i].by_id);
-		cond_fini(&t->stripe[i].claim_free);
+		cond_fini(&t->stripe[i].unlocked);
 		mutex_fini(&t->stripe[i].lock);
 	}
 	mutex_fini(&t->dirty_lock);
@@ -73,7 +73,7 @@ void inode_put(struct inode_table *t, struct inode *i)
 	if (--i->refs) {
 		i = NULL;
 	} else {
-		vs_assert(!i->claimant && !i->opens && !inode_draft(i) && !i->dirty.link.tqe_prev);
+		vs_assert(!i->locker && !i->opens && !inode_draft(i) && !i->dirty.link.tqe_prev);
 		vs_assert(i->name == NAME_LINKED && !i->lock_cache);
 		hash_remove(&t->stripe[s].by_id, &i->link);
 		LIST_REMOVE(i, sibling);
@@ -101,50 +101,50 @@ enum background_thread inode_thread_kind(const struct inode_table *t, pthread_t 
 	return kind;
 }
 
-void inode_claim(struct inode_table *t, struct inode *i)
+void inode_lock(struct inode_table *t, struct inode *i)
 {
 	uint32_t s = stripe_of(i->id);
 
 	mutex_lock(&t->stripe[s].lock);
 	vs_assert(i->refs > 0);
-	while (i->claimant) {
-		const bool held_up = inode_thread_kind(t, i->claimant) != THREAD_KINDS &&
+	while (i->locker) {
+		const bool held_up = inode_thread_kind(t, i->locker) != THREAD_KINDS &&
 				     inode_thread_kind(t, pthread_self()) == THREAD_KINDS;
 
 		t->held_up += held_up;
-		cond_wait(&t->stripe[s].claim_free, &t->stripe[s].lock);
+		cond_wait(&t->stripe[s].unlocked, &t->stripe[s].lock);
 		t->held_up -= held_up;
 	}
-	i->claimant = pthread_self();
+	i->locker = pthread_self();
 	mutex_unlock(&t->stripe[s].lock);
 }
 
-bool inode_try_claim(struct inode_table *t, struct inode *i, uint32_t ms)
+bool inode_trylock(struct inode_table *t, struct inode *i, uint32_t ms)
 {
 	const uint32_t s = stripe_of(i->id);
 	bool was_free;
 
 	mutex_lock(&t->stripe[s].lock);
 	/* The stripe's other inodes wake it too, so a wake-up counts as a millisecond. */
-	for (; i->claimant && ms; ms--)
-		(void)cond_wait_ms(&t->stripe[s].claim_free, &t->stripe[s].lock, 1);
-	was_free = !i->claimant;
+	for (; i->locker && ms; ms--)
+		(void)cond_wait_ms(&t->stripe[s].unlocked, &t->stripe[s].lock, 1);
+	was_free = !i->locker;
 	if (was_free)
-		i->claimant = pthread_self();
+		i->locker = pthread_self();
 	mutex_unlock(&t->stripe[s].lock);
 	return was_free;
 }
 
-void inode_unclaim(struct inode_table *t, struct inode *i)
+void inode_unlock(struct inode_table *t, struct inode *i)
 {
 	uint32_t s = stripe_of(i->id);
 
 	data_check(i);
 	adopt_note(i);
 	mutex_lock(&t->stripe[s].lock);
-	vs_assert(i->claimant);
-	i->claimant = 0;
-	cond_broadcast(&t->stripe[s].claim_free);
+	vs_assert(i->locker);
+	i->locker = 0;
+	cond_broadcast(&t->stripe[s].unlocked);
 	mutex_unlock(&t->stripe[s].lock);
 }
 
@@ -153,14 +153,14 @@ enum vs_err inode_take(struct inode_table *t, uint64_t id, struct inode **out)
 	enum vs_err err = inode_get(t, id, out);
 
 	if (!err)
-		inode_claim(t, *out);
+		inode_lock(t, *out);
 	return err;
 }
 
 void inode_give(struct inode_table *t, struct inode *i)
 {
 	if (i)
-		inode_unclaim(t, i);
+		inode_unlock(t, i);
 	inode_put(t, i);
 }
 

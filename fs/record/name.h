@@ -5,7 +5,7 @@
  * shows only in the record.  Every mount finds a pending file once its open has returned (P4).  It
  * goes with its session, unless another one has begun to depend on it (record_settle).
  *
- * Thread rule: the inode is claimed.
+ * Thread rule: the inode lock is held.
  */
 #ifndef VS_FS_NAME_H
 #define VS_FS_NAME_H

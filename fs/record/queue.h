@@ -13,7 +13,7 @@
  * another mount has changed the same keys.  Then the queue is *lost*.  Its changes are all in one
  * volume, so that no other is concerned.
  *
- * Thread rule: thread-safe, but queue_add needs one caller at a time.  No claim is taken.
+ * Thread rule: thread-safe, but queue_add needs one caller at a time.  No inode lock is taken.
  */
 #ifndef VS_FS_QUEUE_H
 #define VS_FS_QUEUE_H

@@ -31,9 +31,9 @@ enum space_fit {
 /* How len more bytes fit, after recovered files were deleted for them. */
 enum vs_err VS_MUST_USE space_admit(struct fs *fs, uint64_t len, enum space_fit *out);
 /*
- * A call for len bytes of file or directory id has ended with err, and holds no claim.  A cluster
- * can refuse what was admitted, because its members report their space late.  True: steps 2 to 4
- * may have made room, so repeat the call.  The same holds for a volume's refusal (quota.h).
+ * A call for len bytes of file or directory id has ended with err, and holds no inode lock.  A
+ * cluster can refuse what was admitted, because its members report their space late.  True: steps 2
+ * to 4 may have made room, so repeat the call.  The same holds for a volume's refusal (quota.h).
  * *attempts is 0 at first.
  */
 bool space_retry(struct fs *fs, uint64_t id, enum vs_err err, uint64_t len, uint32_t *attempts);

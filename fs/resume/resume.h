@@ -4,8 +4,8 @@
  * All workers of a mount use one session, so its locks and holds stay in the store.  The ledger
  * says which handles they belong to.
  *
- *   V18  When a claim is released, and so before the reply, the ledger shows each kernel handle of
- *        the inode, and whether the file has unsaved changes.
+ *   V18  When an inode lock is released, and so before the reply, the ledger shows each kernel
+ *        handle of the inode, and whether the file has unsaved changes.
  *   V19  A resumed handle writes only if its file has lost nothing, and reads only if it cannot
  *        have seen what was lost.  It keeps a lock only if the store has had that lock without a
  *        break; else the lock is lost (V17).
@@ -35,7 +35,7 @@ enum vs_err VS_MUST_USE resume_admit(struct fs *fs, const struct vfs_handle *h);
 
 /*
  * Store all unsaved changes, but commit no new or truncated file (P2).  No request that changes a
- * file is under way.  On VS_OK the open files stay claimed, and the process has to exit.  After an
+ * file is under way.  On VS_OK the open inodes stay locked, and the process has to exit.  After an
  * error all goes on.  VS_ERR_CHANGED: try again after more requests.
  */
 enum vs_err VS_MUST_USE resume_suspend(struct fs *fs);

@@ -167,7 +167,7 @@ static void stage_windows(struct fs *fs, uint64_t file, uint32_t count)
 	txn_fini(&t);
 }
 
-/* V15.  The writer keeps its claim, and stages windows faster than the sweep waits for that. */
+/* V15.  The writer keeps the inode lock, and stages windows faster than the sweep waits for it. */
 static void the_sweep_reaches_a_removed_file_beside_a_writer(void **state)
 {
 	struct vfs_handle *h;
@@ -182,13 +182,13 @@ static void the_sweep_reaches_a_removed_file_beside_a_writer(void **state)
 	OK(vfs_unlink(g.fs[1], &g.c, OBJECT_ROOT, bytes_text("removed")));
 	pass_ms(GRACE_MS - 3000);
 	OK(hold_find(g.fs[1], &k, KEY_UNLINKED, removed));
-	inode_claim(&g.fs[1]->table, h->inode);
+	inode_lock(&g.fs[1]->table, h->inode);
 	for (uint32_t ms = 0; !hold_find(g.fs[1], &k, KEY_UNLINKED, removed); ms += 100) {
 		assert_true(ms < 60000);
 		stage_windows(g.fs[1], vfs_handle_id(h), 10);
 		pass_ms(100);
 	}
-	inode_unclaim(&g.fs[1]->table, h->inode);
+	inode_unlock(&g.fs[1]->table, h->inode);
 	vfs_release(g.fs[1], h);
 	mesh_free(g.m);
 }

@@ -369,7 +369,7 @@ static void P7_a_writer_waits_for_the_space_of_a_removed_file(void **state)
 	}
 }
 
-/* It holds the file's claim meanwhile, for which the sweep must not wait. */
+/* It holds the inode lock meanwhile, for which the sweep must not wait. */
 static void P7_fallocate_waits_for_the_space_of_a_removed_file(void **state)
 {
 	struct run r = {.place = CLIENT};

@@ -17,9 +17,9 @@ static struct object_lock range(uint64_t n)
 static void lose_write(struct group *g, struct vfs_handle *h)
 {
 	OK(vfs_write(g->fs[A], &g->c, h, 0, "s", 1, true));
-	inode_claim(&g->fs[A]->table, h->inode);
+	inode_lock(&g->fs[A]->table, h->inode);
 	guard_give_up(g->fs[A], h->inode, VS_ERR_NO_QUORUM);
-	inode_unclaim(&g->fs[A]->table, h->inode);
+	inode_unlock(&g->fs[A]->table, h->inode);
 }
 
 static void end_mapping(struct group *g, struct vfs_handle *h, enum ending how)

@@ -288,7 +288,7 @@ static void no_request(void *arg, const char *name)
 	fail_msg("a request for %s", name);
 }
 
-/* It would wait for the bucket with the file's claim. */
+/* It would wait for the bucket with the inode lock. */
 static void compaction_needs_no_bucket(void **state)
 {
 	(void)state;

@@ -469,9 +469,9 @@ static void incomplete_tmpfile_gets_no_name(void **state)
 	OK(vfs_tmpfile(other, &w.c, OBJECT_ROOT, 0644, VFS_OPEN_WRITE, &writer, &a));
 	OK(vfs_write(other, &w.c, writer, 0, "data", 4, false));
 	OK(vfs_open(other, &w.c, a.id, 0, &reader));
-	inode_claim(&other->table, writer->inode);
+	inode_lock(&other->table, writer->inode);
 	guard_give_up(other, writer->inode, VS_ERR_NO_QUORUM);
-	inode_unclaim(&other->table, writer->inode);
+	inode_unlock(&other->table, writer->inode);
 	vfs_release(other, writer);
 	assert_int_equal(vfs_link(other, &w.c, a.id, OBJECT_ROOT, nm("f"), &a), VS_ERR_LOST);
 	vfs_release(other, reader);
@@ -504,9 +504,9 @@ static void an_overtaken_truncation_is_repeated(void **state)
 
 	(void)state;
 	OK(vfs_open(other, &w.c, id, VFS_OPEN_WRITE, &o.theirs));
-	inode_claim(&w.fs->table, o.mine->inode);
+	inode_lock(&w.fs->table, o.mine->inode);
 	OK(commit_at_once(w.fs, o.mine->inode, &w.c, shrink_overtaken, &o));
-	inode_unclaim(&w.fs->table, o.mine->inode);
+	inode_unlock(&w.fs->table, o.mine->inode);
 	assert_int_equal(o.calls, 2);
 	expect_text(&w, id, "NE");
 	vfs_release(other, o.theirs);
@@ -615,9 +615,9 @@ static void a_late_request_to_give_way_drops_no_pages(void **state)
 	OK(mapping_begin(w.fs, h, USAGE_MAP, false));
 	vfs_set_notify(w.fs, count_drop, &drops);
 	for (int request = 0; request < 2; request++) {
-		inode_claim(&w.fs->table, h->inode);
+		inode_lock(&w.fs->table, h->inode);
 		mapping_yield(w.fs, h->inode);
-		inode_unclaim(&w.fs->table, h->inode);
+		inode_unlock(&w.fs->table, h->inode);
 		assert_int_equal(h->usage, USAGE_NONE);
 		assert_int_equal(drops, 1);
 	}
@@ -715,9 +715,9 @@ static void a_mapping_gives_way_with_its_queued_write_back(void **state)
 	OK(mapping_open(w.fs, h, &(bool){false}));
 	OK(mapping_begin(w.fs, h, USAGE_MAP, false));
 	vfs_set_notify(w.fs, deliver_write_back, h);
-	inode_claim(&w.fs->table, h->inode);
+	inode_lock(&w.fs->table, h->inode);
 	mapping_yield(w.fs, h->inode);
-	inode_unclaim(&w.fs->table, h->inode);
+	inode_unlock(&w.fs->table, h->inode);
 	assert_int_equal(h->usage, USAGE_NONE);
 	OK(vfs_open(other, &w.c, id, 0, &theirs));
 	OK(vfs_read(other, theirs, 0, &byte, 1, &(size_t){0}));

@@ -1,6 +1,6 @@
 /*
  * test_fs_states: the transitions of a file's name and data, each caused by the operation that
- * should cause it.  Every operation also asserts V13 and V14 when it releases its claim.
+ * should cause it.  Every operation also asserts V13 and V14 when it releases the inode lock.
  */
 #include "fs/draft/guard.h"
 #include "fs/ops/writeback.h"
@@ -182,9 +182,9 @@ static void a_lost_draft_begins_again(void **state)
 	(void)state;
 	assert_int_equal(data_of(h), DATA_REPLACING);
 	put(&w, h, 0, "lost");
-	inode_claim(&w.fs->table, h->inode);
+	inode_lock(&w.fs->table, h->inode);
 	assert_int_equal(guard_outcome(w.fs, h->inode, VS_ERR_NO_QUORUM), VS_ERR_NO_QUORUM);
-	inode_unclaim(&w.fs->table, h->inode);
+	inode_unlock(&w.fs->table, h->inode);
 	assert_int_equal(data_of(h), DATA_LOST);
 	assert_int_equal(vfs_flush(w.fs, &w.c, h), VS_ERR_LOST);
 	next = open_id(&w, id, VFS_OPEN_WRITE);
@@ -204,9 +204,9 @@ static void the_next_write_reports_dropped_appends(void **state)
 
 	(void)state;
 	put(&w, h, 0, "lost");
-	inode_claim(&w.fs->table, h->inode);
+	inode_lock(&w.fs->table, h->inode);
 	guard_give_up(w.fs, h->inode, VS_ERR_NO_QUORUM);
-	inode_unclaim(&w.fs->table, h->inode);
+	inode_unlock(&w.fs->table, h->inode);
 	put(&w, idle, 0, "e");
 	assert_int_equal(vfs_write(w.fs, &w.c, h, 0, "gap", 3, false), VS_ERR_NO_QUORUM);
 	put(&w, h, 0, "r");

@@ -416,8 +416,8 @@ static void many_files_are_joined(void **state)
 	world_free(&w);
 }
 
-/* A claim can last for timeout=, as when a write waits for the tier. */
-static void a_claimed_file_holds_up_no_other(void **state)
+/* An inode lock can be held for timeout=, as when a write waits for the tier. */
+static void a_locked_inode_holds_up_no_other(void **state)
 {
 	struct vfs_handle *h[2];
 	struct world w = {.env = env_mem_new(1), .stepped = true};
@@ -429,9 +429,9 @@ static void a_claimed_file_holds_up_no_other(void **state)
 			       VFS_OPEN_WRITE);
 		put(&w, h[n], 0, "new");
 	}
-	inode_claim(&w.fs->table, h[0]->inode);
+	inode_lock(&w.fs->table, h[0]->inode);
 	assert_false(committer_tick(w.fs, true));
-	inode_unclaim(&w.fs->table, h[0]->inode);
+	inode_unlock(&w.fs->table, h[0]->inode);
 	assert_true(writeback_commits(h[0]->inode));
 	assert_false(writeback_commits(h[1]->inode));
 
@@ -445,8 +445,8 @@ static void a_claimed_file_holds_up_no_other(void **state)
 	world_free(&w);
 }
 
-/* A writer can claim the file while the pass goes on to the others of the batch. */
-static void access_times_wait_for_no_claim(void **state)
+/* A writer can lock the inode while the pass goes on to the others of the batch. */
+static void access_times_wait_for_no_inode_lock(void **state)
 {
 	struct world w = {.env = env_mem_new(1), .stepped = true};
 	struct vfs_handle *h;
@@ -460,9 +460,9 @@ static void access_times_wait_for_no_claim(void **state)
 	h = open_id(&w, make_file(&w, ROOT, "f", "x"), 0);
 	OK(vfs_read(w.fs, h, 0, &byte, 1, &len));
 	OK(inode_get(&w.fs->table, vfs_handle_id(h), &i));
-	inode_claim(&w.fs->table, h->inode);
+	inode_lock(&w.fs->table, h->inode);
 	atime_flush(w.fs, &i, 1);
-	inode_unclaim(&w.fs->table, h->inode);
+	inode_unlock(&w.fs->table, h->inode);
 	assert_int_equal(w.fs->table.dirty_count, 1);
 	OK(writeback_run(w.fs, false));
 	assert_int_equal(w.fs->table.dirty_count, 0);
@@ -540,8 +540,8 @@ int main(void)
 		cmocka_unit_test(old_chunks_go),
 		cmocka_unit_test(a_large_file_holds_up_no_other),
 		cmocka_unit_test(many_files_are_joined),
-		cmocka_unit_test(a_claimed_file_holds_up_no_other),
-		cmocka_unit_test(access_times_wait_for_no_claim),
+		cmocka_unit_test(a_locked_inode_holds_up_no_other),
+		cmocka_unit_test(access_times_wait_for_no_inode_lock),
 		cmocka_unit_test(walks_meet_all),
 		cmocka_unit_test(a_truncation_follows_a_write),
 	};

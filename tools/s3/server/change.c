@@ -471,7 +471,7 @@ enum vs_err change_check_put(struct actor *a, const struct change *c, uint64_t *
 	if (!g.path.found) /* a pending file may have the name */
 		return c->if_match ? VS_ERR_NOENT : check_put(&g, NULL);
 	err = check_put(&g, &(struct vfs_target){.attr = g.path.attr});
-	/* Without a claim, the answer counts only if the object has not changed meanwhile. */
+	/* Without a lock, the answer counts only if the object has not changed meanwhile. */
 	if (err && (files_stat(a->fs, g.path.attr.id, &again) || !again.nlink ||
 		    again.change != g.path.attr.change))
 		return VS_OK;

@@ -1,4 +1,4 @@
-#include "fs/fuse/inode_lock.h"
+#include "fs/fuse/kernel_lock.h"
 
 #include "engine/base/clock.h"
 #include "fs/fuse/journal.h"
@@ -8,7 +8,7 @@
 #define WAIT_NS UINT64_C(1000000000)
 #define LOCKS_MAX 8u /* each takes two threads of the mount */
 
-struct inode_lock {
+struct kernel_lock {
 	struct own_call call;
 	struct fs *fs;
 	uint64_t end_ns;
@@ -21,24 +21,24 @@ static bool has_appender(struct fs *fs, struct inode *i)
 {
 	const struct vfs_handle *h;
 
-	inode_claim(&fs->table, i);
+	inode_lock(&fs->table, i);
 	h = i->handles;
 	while (h && (~h->flags & (VFS_OPEN_WRITE | VFS_OPEN_APPEND)))
 		h = h->next;
-	inode_unclaim(&fs->table, i);
+	inode_unlock(&fs->table, i);
 	return h;
 }
 
 static bool has_waited_enough(void *lock)
 {
-	struct inode_lock *l = lock;
+	struct kernel_lock *l = lock;
 
 	return l->is_held || opstats_has_passed(&l->end_ns);
 }
 
-struct inode_lock *inode_lock_take(struct fuse_request *r, struct inode *i)
+struct kernel_lock *kernel_lock_take(struct fuse_request *r, struct inode *i)
 {
-	struct inode_lock *l = NULL;
+	struct kernel_lock *l = NULL;
 	struct vfs_attr a;
 
 	if (!has_appender(r->fs, i))
@@ -61,7 +61,7 @@ struct inode_lock *inode_lock_take(struct fuse_request *r, struct inode *i)
 	return l;
 }
 
-void inode_lock_release(struct inode_lock *l)
+void kernel_lock_release(struct kernel_lock *l)
 {
 	if (!l)
 		return;
@@ -71,9 +71,9 @@ void inode_lock_release(struct inode_lock *l)
 	count--;
 }
 
-bool inode_lock_probe(const struct fuse_glue *g, uint64_t dir, const struct vs_cancel *cancel)
+bool kernel_lock_probe(const struct fuse_glue *g, uint64_t dir, const struct vs_cancel *cancel)
 {
-	struct inode_lock *l = own_call_new(sizeof *l, OWN_CALL_HOLD, g, dir);
+	struct kernel_lock *l = own_call_new(sizeof *l, OWN_CALL_HOLD, g, dir);
 	bool was_free;
 
 	if (!l)
@@ -86,9 +86,9 @@ bool inode_lock_probe(const struct fuse_glue *g, uint64_t dir, const struct vs_c
 	return was_free;
 }
 
-bool inode_lock_hold(uint32_t caller)
+bool kernel_lock_hold(uint32_t caller)
 {
-	struct inode_lock *l = (struct inode_lock *)own_call_of(caller, OWN_CALL_HOLD);
+	struct kernel_lock *l = (struct kernel_lock *)own_call_of(caller, OWN_CALL_HOLD);
 	struct fs_wait w = {.id = l ? l->call.file.id : 0};
 
 	if (!l)

@@ -1,5 +1,5 @@
 /*
- * inode_lock: holds the kernel's lock of an inode while a single node empties the file.
+ * kernel_lock: holds the kernel's lock of an inode while a single node empties the file.
  *
  * The kernel sends open(O_TRUNC) without that lock.  An append could then restore the old size,
  * under which no READ can be answered (V28), and keep the lock while it waits for that READ's page.
@@ -10,24 +10,24 @@
  *
  * On a directory, the same call shows that earlier removals and renames there have ended (grant.h).
  *
- * Thread rule: thread-safe; no claim may be held.
+ * Thread rule: thread-safe; no inode lock of record/inode.h may be held.
  */
-#ifndef VS_FS_INODE_LOCK_H
-#define VS_FS_INODE_LOCK_H
+#ifndef VS_FS_KERNEL_LOCK_H
+#define VS_FS_KERNEL_LOCK_H
 
 #include "fs/fuse/fuse_ops.h"
 
-struct inode_lock;
+struct kernel_lock;
 
 /*
  * r has had no effect yet, so the next worker may repeat it.  Returns without the lock if the
  * file has no appender, or if it cannot get it soon.  The result may be NULL.
  */
-struct inode_lock *inode_lock_take(struct fuse_request *r, struct inode *i);
-void inode_lock_release(struct inode_lock *l);
+struct kernel_lock *kernel_lock_take(struct fuse_request *r, struct inode *i);
+void kernel_lock_release(struct kernel_lock *l);
 /* For NOTICE_PROBE_LOCK.  It needs CAP_DAC_READ_SEARCH. */
-bool inode_lock_probe(const struct fuse_glue *g, uint64_t dir, const struct vs_cancel *cancel);
+bool kernel_lock_probe(const struct fuse_glue *g, uint64_t dir, const struct vs_cancel *cancel);
 /* For a SETATTR: if it is from such a thread, wait for the release and return true. */
-bool inode_lock_hold(uint32_t caller);
+bool kernel_lock_hold(uint32_t caller);
 
 #endif
