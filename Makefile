@@ -90,7 +90,7 @@ LINEAR_KEY := $(B)/linear-key
 FUZZERS := $(call progs,tests/fuzz/fuzz_*.c)
 # Programs whose threads take turns by a seed (tests/lib/coop.h), and the calls that go there.
 COOP := $(SIM) $(addprefix $(B)/tests/,sim/test_coop sim/test_group_counters sim/test_fs_group \
-	sim/test_client_many sim/test_fs_append sim/test_fs_handover sim/test_fs_late_commit \
+	sim/test_client_many sim/test_fs_append sim/test_fs_recall sim/test_fs_late_commit \
 	sim/test_fs_scenario sim/test_fs_named sim/test_fs_queue sim/test_tools_runbook \
 	sim/test_fs_stale_locks sim/test_fs_session_end sim/test_fs_overwrite sim/test_fs_pages sim/test_tools_queues) \
 	$(call progs,tests/sim/test_node*.c tests/sim/test_store_*.c tests/sim/test_fs_client*.c)

@@ -46,7 +46,7 @@ void fs_drain(struct fs *fs, uint32_t wait_ms);
 enum vs_err VS_MUST_USE fs_sync(struct fs *fs);
 /*
  * These reach every mount, and block.  If another one fails, `culprit` names it, and is otherwise
- * empty.  VS_ERR_BUSY: that mount does not answer, and cannot be passed over (rollcall.h).
+ * empty.  VS_ERR_BUSY: that mount does not answer, and cannot be passed over (broadcast.h).
  */
 /* fs_sync on all mounts. */
 enum vs_err VS_MUST_USE fs_sync_mounts(struct fs *fs, char culprit[REPLICA_MOUNT_NAME_MAX]);

@@ -152,12 +152,12 @@ static void lease_detach(struct replica *r)
 	lease_attach(r, 0, NULL, NULL);
 }
 
-static enum vs_err ask(struct replica *r, uint64_t session, struct bytes question,
+static enum vs_err ask(struct replica *r, uint64_t session, struct bytes callback,
 		       uint32_t alive_ms, uint8_t *answer)
 {
 	uint8_t head[8];
 	struct call call = {.kind = WIRE_ASK,
-			    .part = {{head, sizeof head}, question},
+			    .part = {{head, sizeof head}, callback},
 			    .once = true};
 	bool answered;
 

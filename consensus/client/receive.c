@@ -159,16 +159,16 @@ static void on_grant(struct client *c, const struct wire_message *m)
 	mutex_unlock(&c->mutex);
 }
 
-static void on_question(struct client *c, const struct wire_message *question)
+static void on_callback(struct client *c, const struct wire_message *callback)
 {
 	struct wire_message *m;
 
 	mutex_lock(&c->callback_mutex);
 	m = c->answer ? wire_message_new(WIRE_ANSWER, 1) : NULL;
 	if (m) {
-		m->token = question->token;
+		m->token = callback->token;
 		writer_u8(&m->body,
-			  c->answer(c->answer_arg, bytes_of(question->body.p, question->body.len)));
+			  c->answer(c->answer_arg, bytes_of(callback->body.p, callback->body.len)));
 	}
 	mutex_unlock(&c->callback_mutex);
 	if (!m)
@@ -245,8 +245,8 @@ bool client_receive(struct client *c, struct wire_message *m)
 	case WIRE_GRANT:
 		on_grant(c, m);
 		break;
-	case WIRE_QUESTION:
-		on_question(c, m);
+	case WIRE_CALLBACK:
+		on_callback(c, m);
 		break;
 	case WIRE_REFUSED:
 		on_refusal(c, m);

@@ -89,15 +89,15 @@ static void on_call_request(void *arg, uint32_t from, uint16_t kind, uint64_t to
 	else if (kind == NODE_ACTIVITY)
 		cluster_on_activity_request(c, from, token);
 	else
-		questions_on_request(&c->questions, cluster_node(c), from, token, body);
+		callbacks_on_request(&c->callbacks, cluster_node(c), from, token, body);
 }
 
-static bool ask(void *arg, uint64_t session, struct bytes question)
+static bool ask(void *arg, uint64_t session, struct bytes callback)
 {
 	struct cluster *c = arg;
 
-	return !questions_ask(&c->questions, cluster_node(c), session, question, ASK_MS,
-			      &(uint8_t){0});
+	return !callbacks_send(&c->callbacks, cluster_node(c), session, callback, ASK_MS,
+			       &(uint8_t){0});
 }
 
 static void node_applied(void *arg, const struct log_record *rec, bool happened)
@@ -124,12 +124,12 @@ static bool recall_clients(void *arg, uint64_t party, const struct lease_change 
 	return service_recall(c->service, party, change);
 }
 
-static void relay_question(void *arg, uint64_t session, uint32_t from, uint64_t token,
-			   struct bytes question)
+static void relay_callback(void *arg, uint64_t session, uint32_t from, uint64_t token,
+			   struct bytes callback)
 {
 	const struct cluster *c = arg;
 
-	service_ask(c->service, session, from, token, question);
+	service_ask(c->service, session, from, token, callback);
 }
 
 static enum vs_err admit_session(void *arg, uint64_t session, const struct vs_cancel *cancel)
@@ -179,7 +179,7 @@ static enum vs_err make_service(struct cluster *c, struct node *n)
 					  .store = c->store,
 					  .node = n,
 					  .lease = c->lease,
-					  .questions = &c->questions,
+					  .callbacks = &c->callbacks,
 					  .space = c->owner.space,
 					  .mark = c->owner.mark,
 					  .activity = c->cfg.activity,
@@ -304,7 +304,7 @@ struct cluster *cluster_new(const struct cluster_config *config, const struct cl
 		owner->env->ops->random(owner->env, &c->session, sizeof c->session);
 	owner->env->ops->random(owner->env, &c->rebuild.token, sizeof c->rebuild.token);
 	calls_init(&c->calls);
-	questions_init(&c->questions, &c->calls, c->owner.env, c->session, relay_question, c);
+	callbacks_init(&c->callbacks, &c->calls, c->owner.env, c->session, relay_callback, c);
 	return c;
 }
 
@@ -351,7 +351,7 @@ void cluster_close(struct cluster *c)
 	cluster_witness_close(c);
 	service_free(c->service);
 	lease_free(c->lease);
-	questions_fini(&c->questions);
+	callbacks_fini(&c->callbacks);
 	calls_fini(&c->calls);
 	cluster_lockout_free(c);
 	mutex_fini(&c->mutex);
@@ -375,9 +375,9 @@ struct lease *cluster_lease(struct cluster *c)
 	return c->lease;
 }
 
-struct questions *cluster_questions(struct cluster *c)
+struct callbacks *cluster_callbacks(struct cluster *c)
 {
-	return &c->questions;
+	return &c->callbacks;
 }
 
 struct service *cluster_service(struct cluster *c)

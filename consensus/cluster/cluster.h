@@ -19,8 +19,8 @@
 #ifndef VS_CONSENSUS_CLUSTER_H
 #define VS_CONSENSUS_CLUSTER_H
 
+#include "consensus/lease/callback.h"
 #include "consensus/lease/lease.h"
-#include "consensus/lease/question.h"
 #include "consensus/net/tls.h"
 #include "consensus/service/service.h"
 
@@ -147,7 +147,7 @@ bool cluster_is_standby(const struct cluster *c);
 
 struct node *cluster_node(struct cluster *c);
 struct lease *cluster_lease(struct cluster *c);
-struct questions *cluster_questions(struct cluster *c);
+struct callbacks *cluster_callbacks(struct cluster *c);
 /* As replica_each_mount, for the mount with session `except`. */
 enum vs_err VS_MUST_USE cluster_each_mount(struct cluster *c, uint64_t except,
 					   replica_mount_fn each, void *arg);

@@ -70,7 +70,7 @@ struct cluster {
 	struct node *_Atomic node;      /* NULL while joining */
 	struct lease *lease;            /* this and the next four are set before node */
 	struct calls calls;
-	struct questions questions;
+	struct callbacks callbacks;
 	struct service *service;
 	uint64_t session;
 	uint64_t declared_ns; /* see cluster_feature_begin; 0: not yet */

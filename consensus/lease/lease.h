@@ -49,7 +49,7 @@ struct lease_config {
 	/* Recall c from all clients but that party.  Must not block.  False: not done yet. */
 	bool (*recall_clients)(void *arg, uint64_t party, const struct lease_change *c);
 	/* Ask a session once.  False: it has not answered. */
-	bool (*ask)(void *arg, uint64_t session, struct bytes question);
+	bool (*ask)(void *arg, uint64_t session, struct bytes callback);
 	void *arg;
 };
 

@@ -396,14 +396,14 @@ struct asked {
 /* Wait a moment, and ask at growing intervals.  False: its holder is silent. */
 static bool recall_delegation(struct lease *l, struct delegation_conflict conflict, struct asked *a)
 {
-	uint8_t question[DELEGATION_QUESTION_LEN] = {DELEGATION_QUESTION};
+	uint8_t callback[DELEGATION_CALLBACK_LEN] = {DELEGATION_CALLBACK};
 	const uint64_t now_ms = lease_now(l);
 
 	if (conflict.id != a->conflict.id || conflict.holder != a->conflict.holder)
 		*a = (struct asked){conflict, now_ms, now_ms};
-	put_le64(question + 1, conflict.id);
+	put_le64(callback + 1, conflict.id);
 	if (now_ms >= a->next_ms) {
-		if (!l->cfg.ask(l->cfg.arg, conflict.holder, bytes_of(question, sizeof question)))
+		if (!l->cfg.ask(l->cfg.arg, conflict.holder, bytes_of(callback, sizeof callback)))
 			return false;
 		a->next_ms = now_ms + 3 * (now_ms - a->first_ms) + ASK_AGAIN_MS;
 	}

@@ -113,7 +113,7 @@ struct node_config {
 	/* Receives the requests about read leases, without the node's mutex.  May be NULL. */
 	void (*lease_request)(void *arg, uint32_t from, uint16_t kind, uint64_t token,
 			      struct bytes body);
-	/* The same for NODE_CALL_REPLY to NODE_QUESTION. */
+	/* The same for NODE_CALL_REPLY to NODE_CALLBACK. */
 	void (*call_request)(void *arg, uint32_t from, uint16_t kind, uint64_t token,
 			     struct bytes body);
 	/* The same for NODE_REBUILD_*. */

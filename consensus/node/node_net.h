@@ -51,7 +51,7 @@ enum node_request_kind {
 	NODE_PROBE,       /* body: padding (node_links.h) */
 	NODE_KEEP_EPOCH,  /* passed to node_config.lease_request */
 	NODE_CALL_REPLY,  /* these two go to node_config.call_request (lease/call.h) */
-	NODE_QUESTION = NODE_CALL_REPLY + 3,
+	NODE_CALLBACK = NODE_CALL_REPLY + 3,
 	NODE_FETCH_UNVERIFIED, /* as NODE_FETCH_ENTRY, but the payload may be damaged */
 	NODE_JOIN_STANDBY,     /* as NODE_JOIN */
 	NODE_REMOVED,          /* from the leader: the receiver's removal is committed */

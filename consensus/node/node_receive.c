@@ -199,7 +199,7 @@ void node_request(struct node *n, uint32_t from, uint16_t kind, uint64_t token, 
 	} else if (kind >= NODE_REBUILD_ASK && kind <= NODE_REBUILD_GRANT) {
 		if (n->cfg.rebuild_request)
 			n->cfg.rebuild_request(n->cfg.arg, from, kind, token, body);
-	} else if ((kind >= NODE_CALL_REPLY && kind <= NODE_QUESTION) || kind == NODE_ACTIVITY) {
+	} else if ((kind >= NODE_CALL_REPLY && kind <= NODE_CALLBACK) || kind == NODE_ACTIVITY) {
 		if (n->cfg.call_request)
 			n->cfg.call_request(n->cfg.arg, from, kind, token, body);
 	} else if (kind == NODE_PROPOSE) {

@@ -209,10 +209,10 @@ enum vs_err replica_each_mount(struct replica *r, replica_mount_fn each, void *a
 	return r->ops->each_mount(r, each, arg);
 }
 
-enum vs_err replica_ask(struct replica *r, uint64_t session, struct bytes question,
+enum vs_err replica_ask(struct replica *r, uint64_t session, struct bytes callback,
 			uint32_t alive_ms, uint8_t *answer)
 {
-	return r->ops->ask(r, session, question, alive_ms, answer);
+	return r->ops->ask(r, session, callback, alive_ms, answer);
 }
 
 void replica_set_answer(struct replica *r, replica_answer_fn answer, void *arg)

@@ -140,16 +140,16 @@ void replica_set_observer(struct replica *r, replica_observer_fn observe, void *
 
 /*
  * Ask the file system that has this session.  VS_ERR_NOENT: no answer came soon.  A member repeats
- * the question for alive_ms to a client that is attached but slow, and then gives VS_ERR_TIMEOUT.
+ * the callback for alive_ms to a client that is attached but slow, and then gives VS_ERR_TIMEOUT.
  * It gives VS_ERR_BUSY for a client that may be moving to another member.
  */
-enum vs_err VS_MUST_USE replica_ask(struct replica *r, uint64_t session, struct bytes question,
+enum vs_err VS_MUST_USE replica_ask(struct replica *r, uint64_t session, struct bytes callback,
 				    uint32_t alive_ms, uint8_t *answer);
 /* Call each for all other mounts, on members and on clients, and return its first error. */
 enum vs_err VS_MUST_USE replica_each_mount(struct replica *r, replica_mount_fn each, void *arg);
 
 /* Answer for this session, like the observer but in a thread of the network.  May be NULL. */
-typedef uint8_t (*replica_answer_fn)(void *arg, struct bytes question);
+typedef uint8_t (*replica_answer_fn)(void *arg, struct bytes callback);
 void replica_set_answer(struct replica *r, replica_answer_fn answer, void *arg);
 
 /*

@@ -23,7 +23,7 @@ struct replica_ops {
 	enum vs_err (*describe_chunks)(struct replica *r, struct chunk_status *chunks,
 				       uint32_t count);
 	void (*set_observer)(struct replica *r, replica_observer_fn observe, void *arg);
-	enum vs_err (*ask)(struct replica *r, uint64_t session, struct bytes question,
+	enum vs_err (*ask)(struct replica *r, uint64_t session, struct bytes callback,
 			   uint32_t alive_ms, uint8_t *answer);
 	enum vs_err (*each_mount)(struct replica *r, replica_mount_fn each, void *arg);
 	void (*set_answer)(struct replica *r, replica_answer_fn answer, void *arg);

@@ -271,7 +271,7 @@ static bool answers(struct service *s, uint64_t session)
 	const uint64_t until_ms = service_now_ms(s) + service_heartbeat_ms(s);
 	uint8_t answer;
 
-	while (questions_ask(s->cfg.questions, s->cfg.node, session, bytes_text(""), 0, &answer)) {
+	while (callbacks_send(s->cfg.callbacks, s->cfg.node, session, bytes_text(""), 0, &answer)) {
 		if (service_now_ms(s) >= until_ms)
 			return false;
 		usleep(SERVICE_TICK_MS * 1000);

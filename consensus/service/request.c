@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #define IDS_PACE_MS 20u /* between the blocks that one member gives a volume's confined clients */
-#define QUESTION_ID_OFF 1u
+#define CALLBACK_ID_OFF 1u
 
 /* --- small requests: they fill in the reply, and return its status --- */
 
@@ -61,13 +61,13 @@ static enum vs_err serve_ids(struct connection *c, struct reader *r, struct writ
 }
 
 /*
- * A confined client may ask any mount about one of its files.  Other questions, whose id is 0 or
+ * A confined client may ask any mount about one of its files.  Other callbacks, whose id is 0 or
  * that of a volume, make a mount work on all its files, and may go only to its fellows.
  */
-static bool may_ask(struct connection *c, uint64_t session, struct bytes question)
+static bool may_ask(struct connection *c, uint64_t session, struct bytes callback)
 {
-	const uint64_t id = question.len >= QUESTION_ID_OFF + 8
-				    ? get_le64((const uint8_t *)question.p + QUESTION_ID_OFF)
+	const uint64_t id = callback.len >= CALLBACK_ID_OFF + 8
+				    ? get_le64((const uint8_t *)callback.p + CALLBACK_ID_OFF)
 				    : 0;
 	struct session asked;
 
@@ -79,15 +79,15 @@ static bool may_ask(struct connection *c, uint64_t session, struct bytes questio
 static enum vs_err serve_ask(struct connection *c, struct reader *r, struct writer *w)
 {
 	const uint64_t session = reader_le64(r);
-	const struct bytes question = wire_rest(r);
+	const struct bytes callback = wire_rest(r);
 	uint8_t answer;
 
-	if (r->bad || question.len > REPLICA_QUESTION_MAX)
+	if (r->bad || callback.len > REPLICA_CALLBACK_MAX)
 		return VS_ERR_BAD_FRAME;
-	if (!may_ask(c, session, question))
+	if (!may_ask(c, session, callback))
 		return VS_ERR_ACCES;
-	if (questions_ask(c->service->cfg.questions, c->service->cfg.node, session, question, 0,
-			  &answer))
+	if (callbacks_send(c->service->cfg.callbacks, c->service->cfg.node, session, callback, 0,
+			   &answer))
 		return VS_ERR_TIMEOUT;
 	writer_u8(w, answer);
 	return VS_OK;
@@ -291,10 +291,10 @@ void serve_request(struct connection *c, const struct wire_message *request)
 		serve_small(c, request);
 }
 
-/* --- questions to the client, and its notices --- */
+/* --- callbacks to the client, and its notices --- */
 
-/* It holds the asker and the low bits of its call, so any number of questions can be under way. */
-static uint32_t question_token(struct connection *c, uint32_t from, uint64_t call)
+/* It holds the asker and the low bits of its call, so any number of callbacks can be under way. */
+static uint32_t callback_token(struct connection *c, uint32_t from, uint64_t call)
 {
 	uint32_t n = 0;
 
@@ -304,15 +304,15 @@ static uint32_t question_token(struct connection *c, uint32_t from, uint64_t cal
 		n = c->asker_count++ % ASKERS;
 	c->asker[n].id = from;
 	c->asker[n].call = call;
-	return c->question_tokens[c->question_count++ % QUESTIONS_KEPT] =
+	return c->callback_tokens[c->callback_count++ % CALLBACKS_KEPT] =
 		       (uint32_t)call * ASKERS + n;
 }
 
 /* With another token, a confined client could answer any call of that member. */
 static bool may_answer(const struct connection *c, uint32_t token)
 {
-	for (uint32_t n = 0; n < QUESTIONS_KEPT && n < c->question_count; n++)
-		if (c->question_tokens[n] == token)
+	for (uint32_t n = 0; n < CALLBACKS_KEPT && n < c->callback_count; n++)
+		if (c->callback_tokens[n] == token)
 			return true;
 	return !connection_volume(c);
 }
@@ -326,22 +326,22 @@ static uint64_t call_of(uint32_t token, uint64_t latest)
 }
 
 void service_ask(struct service *s, uint64_t session, uint32_t from, uint64_t token,
-		 struct bytes question)
+		 struct bytes callback)
 {
 	bool is_attached = false;
 	struct connection *c;
 
-	if (!s->count || question.len > REPLICA_QUESTION_MAX)
+	if (!s->count || callback.len > REPLICA_CALLBACK_MAX)
 		return;
 	mutex_lock(&s->mutex);
 	for (c = s->connections; c && (c->session_id != session || !c->attached || c->closed);)
 		c = c->next;
 	if (c) {
-		struct wire_message *m = wire_message_new(WIRE_QUESTION, question.len);
+		struct wire_message *m = wire_message_new(WIRE_CALLBACK, callback.len);
 
 		if (m) {
-			m->token = question_token(c, from, token);
-			writer_bytes(&m->body, question.p, question.len);
+			m->token = callback_token(c, from, token);
+			writer_bytes(&m->body, callback.p, callback.len);
 		}
 		wire_queue(c->wire, m);
 		wire_flush_soon(c->wire);
@@ -349,7 +349,7 @@ void service_ask(struct service *s, uint64_t session, uint32_t from, uint64_t to
 	}
 	mutex_unlock(&s->mutex);
 	if (is_attached)
-		calls_reply(s->cfg.questions->calls, from, token, bytes_of(NULL, 0));
+		calls_reply(s->cfg.callbacks->calls, from, token, bytes_of(NULL, 0));
 }
 
 static void pass_answer_on(struct connection *c, const struct wire_message *m)
@@ -364,7 +364,7 @@ static void pass_answer_on(struct connection *c, const struct wire_message *m)
 	call = call_of(m->token, c->asker[n].call);
 	mutex_unlock(&s->mutex);
 	if (from)
-		calls_reply(s->cfg.questions->calls, from, call, bytes_of(m->body.p, 1));
+		calls_reply(s->cfg.callbacks->calls, from, call, bytes_of(m->body.p, 1));
 }
 
 /* The client says only how much it has done.  Its connection says for whom that counts. */

@@ -20,8 +20,8 @@
 #ifndef VS_CONSENSUS_SERVICE_H
 #define VS_CONSENSUS_SERVICE_H
 
+#include "consensus/lease/callback.h"
 #include "consensus/lease/lease.h"
-#include "consensus/lease/question.h"
 #include "consensus/net/channel.h"
 #include "consensus/service/session.h"
 #include "consensus/wire/protocol.h"
@@ -52,7 +52,7 @@ struct service_config {
 	struct store *store;
 	struct node *node;
 	struct lease *lease;
-	struct questions *questions;
+	struct callbacks *callbacks;
 	struct service_space space;
 	struct history_mark *mark; /* of this member's own mount; may be NULL */
 	struct activity *activity; /* takes the reports of clients; may be NULL */
@@ -78,9 +78,9 @@ void service_applied(struct service *s, uint64_t term, uint64_t index, struct by
 void service_refused(struct service *s, struct bytes meta);
 /* For lease_config. */
 bool service_recall(struct service *s, uint64_t party, const struct lease_change *change);
-/* See question_relay_fn. */
+/* See callback_relay_fn. */
 void service_ask(struct service *s, uint64_t session, uint32_t from, uint64_t token,
-		 struct bytes question);
+		 struct bytes callback);
 /* Call both about once a second, from one thread, while the node keeps up.  May block. */
 void service_extend_history(struct service *s);
 void service_expire_sessions(struct service *s);

@@ -36,7 +36,7 @@
 #define MALFORMED "it sent a malformed request"
 #define ASKERS 16u /* a power of two */
 _Static_assert(ASKERS >= MEMBERS_MAX, "each member can ask a client");
-#define QUESTIONS_KEPT 64u /* the latest ones that a confined client may answer */
+#define CALLBACKS_KEPT 64u /* the latest ones that a confined client may answer */
 
 enum watch_flags {
 	WATCH_OBJECT = WIRE_COVER_OBJECT,
@@ -114,7 +114,7 @@ struct connection {
 		uint64_t call;
 	} asker[ASKERS];
 	uint32_t asker_count;
-	uint32_t question_tokens[QUESTIONS_KEPT], question_count;
+	uint32_t callback_tokens[CALLBACKS_KEPT], callback_count;
 	uint64_t ids_due_ms; /* the next block of a confined client's volume waits until then */
 };
 

@@ -10,7 +10,7 @@
 #include <stdint.h>
 
 #define REPLICA_MOUNT_NAME_MAX 320u /* bytes with the NUL */
-#define REPLICA_QUESTION_MAX 4096u  /* bytes of a question to it; 64 below feature level 6 */
+#define REPLICA_CALLBACK_MAX 4096u  /* bytes of a callback to it; 64 below feature level 6 */
 
 struct replica_mount {
 	uint64_t session;

@@ -17,9 +17,9 @@
 #include "engine/store/keyspace.h"
 
 #define DELEGATION_KEY_LEN 17u
-/* A recall is the question {u8 DELEGATION_QUESTION, u64 object, u64 0} to the holder. */
-#define DELEGATION_QUESTION 31u
-#define DELEGATION_QUESTION_LEN 17u
+/* A recall is the callback {u8 DELEGATION_CALLBACK, u64 object, u64 0} to the holder. */
+#define DELEGATION_CALLBACK 31u
+#define DELEGATION_CALLBACK_LEN 17u
 
 /* The object whose delegation covers the key, or is the key; 0: none.  An extent has none. */
 uint64_t delegation_subject(struct bytes key);

@@ -27,8 +27,8 @@ struct background {
  * False: it has left out files that it would have to wait for, so it should be repeated soon.
  */
 bool committer_tick(struct fs *fs, bool commits);
-/* Save or commit the files that other nodes have asked for (question.h).  True: some are left. */
-bool committer_hand_over(struct fs *fs);
+/* Save or commit the files that other nodes have asked for (callback.h).  True: some are left. */
+bool committer_serve_recalls(struct fs *fs);
 /* Save the unfinished versions that are due (aside.h), or all at the end.  False: as above. */
 bool save_run(struct fs *fs);
 /*

@@ -13,7 +13,7 @@
 /* VS_ERR_NOMEM.  Call coherence_free after an error, too. */
 enum vs_err VS_MUST_USE coherence_new(struct fs *fs);
 void coherence_free(struct fs *fs);
-/* Start or stop watching the transactions of other nodes, and answering their questions. */
+/* Start or stop watching the transactions of other nodes, and answering their callbacks. */
 void coherence_watch(struct fs *fs, bool on);
 
 /* Whether there are other nodes.  For the kernel's interface, which is set up differently then. */

@@ -36,7 +36,7 @@ static bool closes_local_cycle(struct fs *fs, const struct lock_place *last)
 }
 
 /* Mounts of feature level 5 order the requests of different mounts only by session. */
-static bool is_after_origin(struct fs *fs, const struct lock_wait *w, const struct question *q)
+static bool is_after_origin(struct fs *fs, const struct lock_wait *w, const struct callback *q)
 {
 	const bool has_order =
 		replica_feature_level(fs->replica) >= LOCK_PLACES_LEVEL && w->place.ticket != q->id;
@@ -70,7 +70,7 @@ static bool add_rival(void *arg, const struct object_lock *l)
 }
 
 /* Enter the request into the probe, and pass that on.  True: the request is to be refused. */
-static bool visit(struct fs *fs, const struct lock_place *at, struct question q)
+static bool visit(struct fs *fs, const struct lock_place *at, struct callback q)
 {
 	struct lock_probe *p = &q.probe;
 	const uint64_t step[] = {p->lap, fs->session, at->ticket};
@@ -95,7 +95,7 @@ static bool visit(struct fs *fs, const struct lock_place *at, struct question q)
 		if (l->session == fs->session)
 			deadlock_receive(fs, &q);
 		else
-			(void)question_ask(fs, l->session, &q, &(uint8_t){0});
+			(void)callback_send(fs, l->session, &q, &(uint8_t){0});
 	}
 	return false;
 }
@@ -113,7 +113,7 @@ bool deadlock_check(struct fs *fs, struct lock_wait *w)
 {
 	struct lock_table *t = fs->coherence->locks;
 	const uint64_t owner = w->place.want.owner, now_ms = fs_now_ms(fs);
-	struct question q = {QUESTION_PROBE, w->place.ticket, .probe = {fs->session, owner}};
+	struct callback q = {CALLBACK_PROBE, w->place.ticket, .probe = {fs->session, owner}};
 	bool has_probe;
 
 	mutex_lock(&t->mutex);
@@ -128,11 +128,11 @@ bool deadlock_check(struct fs *fs, struct lock_wait *w)
 	return has_probe && (closes_local_cycle(fs, &w->place) || visit(fs, &w->place, q));
 }
 
-void deadlock_receive(struct fs *fs, const struct question *q)
+void deadlock_receive(struct fs *fs, const struct callback *q)
 {
 	struct lock_table *t = fs->coherence->locks;
 
-	vs_assert(q->kind == QUESTION_PROBE);
+	vs_assert(q->kind == CALLBACK_PROBE);
 	mutex_lock(&t->mutex);
 	for (struct lock_wait *w = LIST_FIRST(&t->waits); w; w = LIST_NEXT(w, link)) {
 		if (!is_of(w, q->owner))

@@ -21,6 +21,6 @@
 /* Whether to refuse w.  Call when it wakes; with w->holds_range, every DEADLOCK_PROBE_MS. */
 bool deadlock_check(struct fs *fs, struct lock_wait *w);
 /* Hand a probe to the request in which its owner sleeps.  Does not block. */
-void deadlock_receive(struct fs *fs, const struct question *probe);
+void deadlock_receive(struct fs *fs, const struct callback *probe);
 
 #endif

@@ -74,10 +74,10 @@ void lock_queue_note_change(struct fs *fs, uint64_t id)
 	mutex_unlock(&fs->coherence->locks->mutex);
 }
 
-bool lock_queue_receive(struct fs *fs, struct bytes question)
+bool lock_queue_receive(struct fs *fs, struct bytes callback)
 {
 	struct lock_table *t = fs->coherence->locks;
-	struct reader r = reader_of(question.p, question.len);
+	struct reader r = reader_of(callback.p, callback.len);
 	struct lock_place place = {.state = PLACE_ARRIVED}, *p = &place;
 
 	(void)reader_u8(&r);
@@ -105,11 +105,11 @@ bool lock_queue_receive(struct fs *fs, struct bytes question)
 /* Returns how many of the places that session has taken. */
 static uint32_t send_places(struct fs *fs, uint64_t to, const struct lock_place *v, uint32_t count)
 {
-	uint8_t b[REPLICA_QUESTION_MAX], is_taken = false;
+	uint8_t b[REPLICA_CALLBACK_MAX], is_taken = false;
 	struct writer w = writer_of(b, sizeof b);
 	uint32_t n = 0;
 
-	writer_u8(&w, QUESTION_PLACES);
+	writer_u8(&w, CALLBACK_PLACES);
 	writer_le64(&w, v->id);
 	for (; n < count && w.len + PLACE_LEN <= sizeof b; n++) {
 		writer_le64(&w, v[n].ticket);

@@ -16,7 +16,7 @@
  * reports.  A request that has had no turn for a second therefore looks, and renews its place.
  * One that is not renewed expires.
  *
- *   u8 QUESTION_PLACES, u64 file, {u64 ticket, session, owner, start, end; u8 flock, write}
+ *   u8 CALLBACK_PLACES, u64 file, {u64 ticket, session, owner, start, end; u8 flock, write}
  *
  * Thread rule: thread-safe.  A lock_wait belongs to the thread of its request.
  */
@@ -50,7 +50,7 @@ struct lock_wait {
 	bool is_woken, has_turn;
 	uint64_t probe_ms; /* when it sends its own (deadlock.h) */
 	uint32_t probe_count;
-	struct question probes[LOCK_PROBES_MAX]; /* to pass on */
+	struct callback probes[LOCK_PROBES_MAX]; /* to pass on */
 };
 
 /* Whether a request that may wait has to queue without trying first. */
@@ -68,8 +68,8 @@ void lock_wait_end(struct fs *fs, struct lock_wait *w);
 
 /* The locks of object id may have changed.  Does not block. */
 void lock_queue_note_change(struct fs *fs, uint64_t id);
-/* Answer a QUESTION_PLACES.  False: they are not taken.  Does not block. */
-bool lock_queue_receive(struct fs *fs, struct bytes question);
+/* Answer a CALLBACK_PLACES.  False: they are not taken.  Does not block. */
+bool lock_queue_receive(struct fs *fs, struct bytes callback);
 /* For fs->lock_sender: send places on. */
 uint32_t lock_queue_step(void *arg, bool timed_out);
 

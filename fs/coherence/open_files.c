@@ -4,10 +4,10 @@
 #include "fs/record/record.h"
 
 #define ANSWERED 0x80u      /* beside one bit for each part */
-#define QUESTIONS_MAX 4096u /* to one mount */
+#define CALLBACKS_MAX 4096u /* to one mount */
 #define ID_BITS 56u
 
-uint8_t open_files_answer(struct fs *fs, const struct question *q)
+uint8_t open_files_answer(struct fs *fs, const struct callback *q)
 {
 	const uint64_t first = q->owner >> 8;
 	const uint8_t part_bits = (uint8_t)q->owner;
@@ -25,7 +25,7 @@ struct search {
 	struct fs *fs;
 	struct open_files *found;
 	uint64_t volume, session;
-	uint32_t questions;
+	uint32_t callbacks;
 };
 
 static enum vs_err add(struct open_files *o, uint64_t id)
@@ -38,11 +38,11 @@ static enum vs_err add(struct open_files *o, uint64_t id)
 
 static enum vs_err ask_about(struct search *s, uint64_t first, uint8_t part_bits)
 {
-	const struct question q = {.kind = QUESTION_OPEN, .owner = first << 8 | part_bits};
+	const struct callback q = {.kind = CALLBACK_OPEN, .owner = first << 8 | part_bits};
 	enum vs_err err = VS_OK;
 	uint8_t answer;
 
-	if (++s->questions > QUESTIONS_MAX || !question_ask(s->fs, s->session, &q, &answer) ||
+	if (++s->callbacks > CALLBACKS_MAX || !callback_send(s->fs, s->session, &q, &answer) ||
 	    !(answer & ANSWERED))
 		return VS_ERR_BUSY;
 	for (uint32_t part = 0; part < 4 && !err; part++, first += UINT64_C(1) << part_bits)
@@ -61,7 +61,7 @@ static enum vs_err ask_mount(void *arg, const struct replica_mount *m)
 	while ((s->found->highest - s->found->lowest) >> part_bits >= 4)
 		part_bits += 2;
 	s->session = m->session;
-	s->questions = 0;
+	s->callbacks = 0;
 	return m->is_absent ? VS_ERR_BUSY : ask_about(s, s->found->lowest, part_bits);
 }
 

@@ -1,7 +1,7 @@
 /*
  * open_files: finds the files that programs have open, on any mount.
  *
- * The log does not name them, and an answer has only one byte.  So QUESTION_OPEN divides a range of
+ * The log does not name them, and an answer has only one byte.  So CALLBACK_OPEN divides a range of
  * ids into four parts, and the asker goes on with those in which the mount has an open file.
  * Its `owner` is the first id << 8 | the log2 of a part's size.  Its `id` is 0, so that a confined
  * client cannot ask about the files of others.
@@ -11,7 +11,7 @@
 #ifndef VS_FS_OPEN_FILES_H
 #define VS_FS_OPEN_FILES_H
 
-#include "fs/record/question.h"
+#include "fs/record/callback.h"
 
 struct open_files {
 	uint64_t lowest, highest; /* the ids that matter; set these and zero the rest */
@@ -25,6 +25,6 @@ struct open_files {
  */
 bool open_files_find(struct fs *fs, uint64_t volume, struct open_files *out);
 /* Does not block. */
-uint8_t open_files_answer(struct fs *fs, const struct question *q);
+uint8_t open_files_answer(struct fs *fs, const struct callback *q);
 
 #endif

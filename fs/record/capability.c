@@ -4,8 +4,8 @@
 #include "engine/base/run_clock.h"
 #include "engine/base/timeouts.h"
 #include "engine/object/object_delegation.h"
+#include "fs/record/callback.h"
 #include "fs/record/delegation.h"
-#include "fs/record/question.h"
 #include "fs/record/record_int.h"
 
 /* --- the tables --- */
@@ -16,15 +16,15 @@
 static const struct {
 	enum right right;
 	uint32_t conflicts;
-	enum question_kind release; /* 0: only its program can end it */
+	enum callback_kind release; /* 0: only its program can end it */
 } rights_table[RIGHT_COUNT] = {
-	{RIGHT_REPLACE, EXCLUDES_CHANGES, QUESTION_COMMIT},
-	{RIGHT_WRITE, EXCLUDES_CHANGES, QUESTION_COMMIT},
-	{RIGHT_APPEND, EXCLUDES_CHANGES & ~RIGHT_APPEND, QUESTION_COMMIT},
-	{RIGHT_MAP, EXCLUDES_CHANGES, QUESTION_YIELD},
+	{RIGHT_REPLACE, EXCLUDES_CHANGES, CALLBACK_COMMIT},
+	{RIGHT_WRITE, EXCLUDES_CHANGES, CALLBACK_COMMIT},
+	{RIGHT_APPEND, EXCLUDES_CHANGES & ~RIGHT_APPEND, CALLBACK_COMMIT},
+	{RIGHT_MAP, EXCLUDES_CHANGES, CALLBACK_YIELD},
 	{RIGHT_EXECUTE, RIGHTS_OF_OWNERS | RIGHT_NAMES, 0},
-	{RIGHT_LOCKS, RIGHT_MAP | RIGHT_LOCKS | RIGHT_NAMES, QUESTION_UNCACHE},
-	{RIGHT_NAMES, RIGHT_NAMES, QUESTION_RECALL},
+	{RIGHT_LOCKS, RIGHT_MAP | RIGHT_LOCKS | RIGHT_NAMES, CALLBACK_UNCACHE},
+	{RIGHT_NAMES, RIGHT_NAMES, CALLBACK_RECALL},
 };
 
 enum goal { GOAL_RELEASED, GOAL_SERVED, GOAL_ANSWERED };
@@ -35,11 +35,11 @@ enum pardon { PARDON_NOBODY, PARDON_SILENT, PARDON_ALL };
 #define FOR_EVER UINT32_MAX
 
 static const struct terms {
-	enum question_kind question; /* 0: that for the release of the right */
+	enum callback_kind callback; /* 0: that for the release of the right */
 	enum goal goal;
 	enum patience patience;
 	enum pardon pardon;
-	uint32_t keep_ms;  /* for which one that has served the question may keep the right */
+	uint32_t keep_ms;  /* for which one that has served the callback may keep the right */
 	uint32_t limit_ms; /* 0: until a session would have expired; FOR_EVER: and while at work */
 } terms_table[RECALLS] = {
 	[RECALL_AWAIT] = {0, GOAL_RELEASED, UNTIL_EXPIRED, .keep_ms = FOR_EVER},
@@ -49,14 +49,14 @@ static const struct terms {
 	[RECALL_LOCKS] = {0, GOAL_RELEASED, UNTIL_EXPIRED, .keep_ms = FOR_EVER, .limit_ms = 2000},
 	[RECALL_LOOKUP] = {0, GOAL_RELEASED, UNTIL_EXPIRED, .keep_ms = FOR_EVER,
 			   .limit_ms = WITHHELD_MS},
-	[RECALL_SHOW] = {QUESTION_SAVE, GOAL_SERVED, UNTIL_SILENT, .pardon = PARDON_ALL},
-	[RECALL_IDLE] = {QUESTION_DISOWN, GOAL_SERVED, UNTIL_SILENT, .pardon = PARDON_ALL},
-	[RECALL_STORES] = {QUESTION_SAVE, GOAL_SERVED, .patience = UNTIL_EXPIRED},
-	[RECALL_STORES_FOR_LOCK] = {QUESTION_SAVE, GOAL_SERVED, UNTIL_EXPIRED,
+	[RECALL_SHOW] = {CALLBACK_SAVE, GOAL_SERVED, UNTIL_SILENT, .pardon = PARDON_ALL},
+	[RECALL_IDLE] = {CALLBACK_DISOWN, GOAL_SERVED, UNTIL_SILENT, .pardon = PARDON_ALL},
+	[RECALL_STORES] = {CALLBACK_SAVE, GOAL_SERVED, .patience = UNTIL_EXPIRED},
+	[RECALL_STORES_FOR_LOCK] = {CALLBACK_SAVE, GOAL_SERVED, UNTIL_EXPIRED,
 				    .limit_ms = FOR_EVER},
-	[RECALL_FLUSH] = {QUESTION_FLUSH, GOAL_SERVED, .patience = UNTIL_FAILED_OVER},
-	[RECALL_ANSWER] = {QUESTION_BUSY, GOAL_ANSWERED, .patience = UNTIL_EXPIRED},
-	[RECALL_SILENT] = {QUESTION_BUSY, GOAL_RELEASED, UNTIL_FAILED_OVER,
+	[RECALL_FLUSH] = {CALLBACK_FLUSH, GOAL_SERVED, .patience = UNTIL_FAILED_OVER},
+	[RECALL_ANSWER] = {CALLBACK_BUSY, GOAL_ANSWERED, .patience = UNTIL_EXPIRED},
+	[RECALL_SILENT] = {CALLBACK_BUSY, GOAL_RELEASED, UNTIL_FAILED_OVER,
 			   .pardon = PARDON_SILENT},
 };
 
@@ -207,7 +207,7 @@ bool capability_holds_up_ilock(struct fs *fs, uint64_t id, uint32_t ms)
 
 /* --- asking --- */
 
-#define UNANSWERED_MAX 3u /* questions in a row, after which a mount counts as silent */
+#define UNANSWERED_MAX 3u /* callbacks in a row, after which a mount counts as silent */
 #define GAP_MS 1000u      /* of a longer time between two looks, the daemon was suspended */
 
 /*
@@ -235,7 +235,7 @@ struct recaller {
 	struct run_clock waited;
 	/* Of the present holder: */
 	struct capability held;
-	enum question_kind queued; /* the question that it has yet to serve; or 0 */
+	enum callback_kind queued; /* the callback that it has yet to serve; or 0 */
 	uint32_t unanswered, pauses;
 	uint64_t kept_until_ms; /* 0: it has not served one yet */
 };
@@ -259,34 +259,34 @@ static void forget_absence(struct fs *fs, uint64_t session)
 					     &session, 0);
 }
 
-/* Send the question, or ask whether it is still queued. */
+/* Send the callback, or ask whether it is still queued. */
 static enum holder_state ask(struct fs *fs, struct recaller *w)
 {
 	const uint64_t session = w->held.session;
-	const enum question_kind what = w->terms->question
-						? w->terms->question
+	const enum callback_kind what = w->terms->callback
+						? w->terms->callback
 						: rights_table[row_of(w->held.rights)].release;
 	/* It names the kind, since a yield may be put off for a fault that waits for this. */
-	const struct question q = {.kind = w->queued ? QUESTION_BUSY : what,
+	const struct callback q = {.kind = w->queued ? CALLBACK_BUSY : what,
 				   .id = w->wait.id,
-				   .owner = w->queued == QUESTION_BUSY ? 0 : w->queued};
+				   .owner = w->queued == CALLBACK_BUSY ? 0 : w->queued};
 	uint8_t answer = QUEUE_IDLE;
 	bool has_answered;
 
 	/* The answer to the recall of a delegation says nothing, so only the log shows its end. */
-	if (what == QUESTION_RECALL && !w->unanswered && w->pauses && w->pauses <= HURRIED_PAUSES)
+	if (what == CALLBACK_RECALL && !w->unanswered && w->pauses && w->pauses <= HURRIED_PAUSES)
 		return replica_barrier(fs->replica) ? HOLDER_OUT_OF_REACH : HOLDER_UNKNOWN;
-	has_answered = !what || question_ask(fs, session, &q, &answer);
-	if (has_answered && what == QUESTION_RECALL) {
+	has_answered = !what || callback_send(fs, session, &q, &answer);
+	if (has_answered && what == CALLBACK_RECALL) {
 		w->unanswered = 0;
 		return HOLDER_UNKNOWN;
 	}
 	if (!what || (has_answered && w->terms->goal == GOAL_ANSWERED))
 		return HOLDER_SERVED;
-	/* A mount that was unheard may have restarted, and so gets the question again. */
+	/* A mount that was unheard may have restarted, and so gets the callback again. */
 	w->queued = !answer ? 0 : w->queued ? w->queued : what;
 	/* One whose queue is full answers but does nothing. */
-	if (!answer && (!has_answered || q.kind != QUESTION_BUSY))
+	if (!answer && (!has_answered || q.kind != CALLBACK_BUSY))
 		return ++w->unanswered < UNANSWERED_MAX ? HOLDER_UNKNOWN : HOLDER_SILENT;
 	if (w->unanswered)
 		w->pauses = 0;
@@ -322,7 +322,7 @@ static uint64_t time_left_ms(struct fs *fs, struct recaller *w)
 	return waited_ms < limit_ms ? limit_ms - waited_ms : 0;
 }
 
-/* Until the release, or the next question.  A change shows progress, and brings that forward. */
+/* Until the release, or the next callback.  A change shows progress, and brings that forward. */
 static enum vs_err VS_MUST_USE sleep_until_due(struct fs *fs, struct recaller *w, uint32_t pause_ms)
 {
 	const uint64_t left_ms = time_left_ms(fs, w);
@@ -350,7 +350,7 @@ static uint32_t next_pause_ms(struct recaller *w, enum holder_state state)
 	return w->terms->keep_ms / 3; /* read-ahead that was under way did not yield */
 }
 
-/* The holder has served the question.  Clears w->held.rights if that is all.  Errors as below. */
+/* The holder has served the callback.  Clears w->held.rights if that is all.  Errors as below. */
 static enum vs_err VS_MUST_USE see_result(struct fs *fs, struct recaller *w)
 {
 	const struct terms *t = w->terms;

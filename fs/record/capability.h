@@ -7,7 +7,7 @@
  * that the holder is at work: with five messages in the first second, and fewer later.
  *
  * A mount gives up its own share of a file before it waits, and serves recalls in a thread that
- * waits for no inode lock (question.h).  So two mounts do not wait for each other.
+ * waits for no inode lock (callback.h).  So two mounts do not wait for each other.
  *
  * Thread rule: thread-safe.  On a single node, nobody else holds anything.
  */

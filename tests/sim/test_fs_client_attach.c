@@ -733,7 +733,7 @@ static void a_silent_owner_holds_up_no_other_commit(void **state)
 	mesh_set_link(g.m, g.member, A, &(struct mesh_link){.cut = true});
 	began_ms = now_ms(&g);
 	OK(writeback_run(g.fs[B], false));
-	assert_in_range(now_ms(&g) - began_ms, 0, 99); /* less than one question waits */
+	assert_in_range(now_ms(&g) - began_ms, 0, 99); /* less than one callback waits */
 	assert_false(writeback_commits(h[OWNED]->inode));
 
 	mesh_set_link(g.m, g.member, A, &(struct mesh_link){0});

@@ -144,7 +144,7 @@ static void hold(struct pair *p, struct holding held, enum right wanted)
 
 /* --- the scenario --- */
 
-/* Questions and barriers.  A read of keys that are not cached is no part of a wait. */
+/* Callbacks and barriers.  A read of keys that are not cached is no part of a wait. */
 static uint64_t messages_of(struct group *g)
 {
 	const struct client_status st = status_of(g, B);
@@ -315,10 +315,10 @@ struct absence {
 	struct vfs_handle *mapped;
 };
 
-static uint8_t ignore_question(void *fs, struct bytes question)
+static uint8_t ignore_callback(void *fs, struct bytes callback)
 {
 	(void)fs;
-	(void)question;
+	(void)callback;
 	return 0;
 }
 
@@ -341,7 +341,7 @@ static void a_holder_that_has_released_gets_the_time_of_a_failover_again(void **
 	begin(&p.g);
 	p.file = write_file(&p.g, A, OBJECT_ROOT, "f", 1);
 	p.wanting = open_file(&p.g, B, p.file, 0);
-	replica_set_answer(p.g.fs[A]->replica, ignore_question, NULL);
+	replica_set_answer(p.g.fs[A]->replica, ignore_callback, NULL);
 	for (uint32_t n = 0; n < 2 && !err; n++) {
 		struct absence a = {.p = &p};
 		pthread_t thread;
@@ -356,12 +356,12 @@ static void a_holder_that_has_released_gets_the_time_of_a_failover_again(void **
 	OK(err);
 }
 
-static uint32_t questions;
+static uint32_t callbacks;
 
-static uint8_t count_question(void *fs, struct bytes question)
+static uint8_t count_callback(void *fs, struct bytes callback)
 {
-	questions++;
-	delegation_answer(fs, get_le64((const uint8_t *)question.p + 1));
+	callbacks++;
+	delegation_answer(fs, get_le64((const uint8_t *)callback.p + 1));
 	return 0;
 }
 
@@ -378,7 +378,7 @@ static void a_proposal_that_meets_a_slow_delegation_sends_five_messages(void **s
 	begin(&p.g);
 	hold(&p, (struct holding){RIGHT_NAMES, false}, RIGHT_REPLACE);
 	slow_down(&p.g);
-	replica_set_answer(p.g.fs[A]->replica, count_question, p.g.fs[A]);
+	replica_set_answer(p.g.fs[A]->replica, count_callback, p.g.fs[A]);
 	key_u64(&k, KEY_OBJECT, p.file);
 	txn_init(&t);
 	txn_max(&t, &k, OBJECT_OFF_ATIME, 1);
@@ -389,7 +389,7 @@ static void a_proposal_that_meets_a_slow_delegation_sends_five_messages(void **s
 	mesh_free(p.g.m);
 	OK(err);
 	assert_in_range(waited_ms, SLOW_MS - 5, SLOW_MS + TICK_MS + PROMPT_MS);
-	assert_in_range(questions, 1, MESSAGES_MAX);
+	assert_in_range(callbacks, 1, MESSAGES_MAX);
 }
 
 int main(void)

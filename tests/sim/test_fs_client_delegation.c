@@ -7,7 +7,7 @@
  */
 #include "engine/snapshot/snapshots.h"
 #include "fs/api/files.h"
-#include "fs/coherence/rollcall.h"
+#include "fs/coherence/broadcast.h"
 #include "fs/snapshot/restore.h"
 #include "tests/sim/holder.h"
 
@@ -166,7 +166,7 @@ static uint64_t take_snapshot(void)
 	char culprit[REPLICA_MOUNT_NAME_MAX];
 	struct snapshot_record record;
 
-	OK(rollcall_run(g->fs[g->other], QUESTION_SAVE_ALL, 0, culprit));
+	OK(broadcast_run(g->fs[g->other], CALLBACK_SAVE_ALL, 0, culprit));
 	OK(snapshot_create(replica_store(mesh_replica(g->m, g->other)), 0, bytes_text("s"),
 			   SNAPSHOT_MANUAL, true, &record));
 	return record.id;

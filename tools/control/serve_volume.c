@@ -6,8 +6,8 @@
 #include "engine/object/object_versions.h"
 #include "engine/snapshot/snapshot_space.h"
 #include "engine/volume/volume.h"
+#include "fs/coherence/broadcast.h"
 #include "fs/coherence/notify.h"
-#include "fs/coherence/rollcall.h"
 #include "fs/ops/vfs.h"
 #include "fs/snapshot/restore.h"
 #include "tools/common/human.h"
@@ -473,7 +473,7 @@ static enum vs_err require_unused(const struct command *m, uint64_t volume)
 	for (;; usleep(USE_POLL_MS * 1000)) {
 		err = volume_find_use(m->c->fs, volume, &file);
 		if (!err && !file)
-			err = rollcall_run(m->c->fs, QUESTION_USES, volume, mount);
+			err = broadcast_run(m->c->fs, CALLBACK_USES, volume, mount);
 		if ((err ? err != VS_ERR_LOCKED : !file) || clock_mono_ns() >= end_ns)
 			break;
 	}

@@ -811,7 +811,7 @@ static void *clear_held(void *arg)
 
 /*
  * Take out the directories that a mount may be using, and return how many removals are left.  Each
- * question costs a round trip to every mount, so several threads ask at once.
+ * broadcast costs a round trip to every mount, so several threads ask at once.
  */
 static uint32_t omit_held(struct fs *fs, struct vfs_removal **round, uint32_t count)
 {

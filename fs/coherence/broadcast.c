@@ -1,4 +1,4 @@
-#include "fs/coherence/rollcall.h"
+#include "fs/coherence/broadcast.h"
 
 #include "engine/base/array.h"
 #include "engine/base/run_clock.h"
@@ -16,7 +16,7 @@
 #define GAP_MS 2000u          /* of a longer time between two polls, the daemon was suspended */
 #define IDLE_SILENCE_MS 1000u /* for a mount that the log shows as idle */
 #define CONFINED_TIMEOUTS \
-	6u /* of a question, for which a confined client may say that it is busy */
+	6u /* of a callback, for which a confined client may say that it is busy */
 #define HOLDERS_ASKED_MAX 32u
 #define HOLDER_MEMORY_MS 2000u /* a batch of removals asks about one directory many times */
 
@@ -27,69 +27,69 @@ enum holder_answer { HOLDER_UNKNOWN, HOLDER_YES, HOLDER_NO };
 /* --- answering --- */
 
 /* NULL: there is no room.  A request that is forgotten too early is only done again. */
-static struct rollcall_request *find_or_queue(struct rollcall *r, const struct question *q)
+static struct broadcast_request *find_or_queue(struct broadcast *r, const struct callback *q)
 	REQUIRES(r->mutex)
 {
-	for (struct rollcall_request *at = r->requests; at < r->requests + ROLLCALLS_MAX; at++)
+	for (struct broadcast_request *at = r->requests; at < r->requests + BROADCASTS_MAX; at++)
 		if (at->q.owner == q->owner && at->q.kind == q->kind)
 			return at;
-	for (uint32_t n = 0; n < ROLLCALLS_MAX; n++) {
-		struct rollcall_request *at = &r->requests[r->next_slot++ % ROLLCALLS_MAX];
+	for (uint32_t n = 0; n < BROADCASTS_MAX; n++) {
+		struct broadcast_request *at = &r->requests[r->next_slot++ % BROADCASTS_MAX];
 
-		if (at->state == ROLLCALL_FINISHED) {
-			*at = (struct rollcall_request){*q, ROLLCALL_QUEUED, VS_OK};
+		if (at->state == BROADCAST_FINISHED) {
+			*at = (struct broadcast_request){*q, BROADCAST_QUEUED, VS_OK};
 			return at;
 		}
 	}
 	return NULL;
 }
 
-uint8_t rollcall_answer(struct fs *fs, const struct question *q)
+uint8_t broadcast_answer(struct fs *fs, const struct callback *q)
 {
-	struct rollcall *r = &fs->coherence->rollcall;
-	const struct rollcall_request *request;
+	struct broadcast *r = &fs->coherence->broadcast;
+	const struct broadcast_request *request;
 	uint8_t answer = ANSWER_BUSY;
 
-	if (q->kind == QUESTION_HOLDS)
+	if (q->kind == CALLBACK_HOLDS)
 		return notify_is_known(fs, q->id) ? HOLDER_YES : HOLDER_NO;
 	mutex_lock(&r->mutex);
 	request = find_or_queue(r, q);
-	if (request && request->state == ROLLCALL_QUEUED)
-		worker_wake(&fs->rollcall);
-	if (request && request->state == ROLLCALL_FINISHED)
+	if (request && request->state == BROADCAST_QUEUED)
+		worker_wake(&fs->broadcast);
+	if (request && request->state == BROADCAST_FINISHED)
 		answer = (uint8_t)(ANSWER_DONE + request->outcome);
 	mutex_unlock(&r->mutex);
 	/* A mount that is cut off from the majority counts as silent. */
 	return answer == ANSWER_BUSY && !replica_has_leader(fs->replica) ? ANSWER_NONE : answer;
 }
 
-bool rollcall_begin_work(struct fs *fs, struct question *out)
+bool broadcast_begin_work(struct fs *fs, struct callback *out)
 {
-	struct rollcall *r = &fs->coherence->rollcall;
+	struct broadcast *r = &fs->coherence->broadcast;
 
 	out->kind = 0;
 	mutex_lock(&r->mutex);
-	for (uint32_t n = 0; n < ROLLCALLS_MAX; n++) {
-		struct rollcall_request *at =
-			&r->requests[(r->next_slot + n) % ROLLCALLS_MAX]; /* oldest first */
+	for (uint32_t n = 0; n < BROADCASTS_MAX; n++) {
+		struct broadcast_request *at =
+			&r->requests[(r->next_slot + n) % BROADCASTS_MAX]; /* oldest first */
 
-		if (at->state == ROLLCALL_QUEUED && !out->kind)
+		if (at->state == BROADCAST_QUEUED && !out->kind)
 			*out = at->q;
-		if (at->state == ROLLCALL_QUEUED && at->q.kind == out->kind && at->q.id == out->id)
-			at->state = ROLLCALL_RUNNING;
+		if (at->state == BROADCAST_QUEUED && at->q.kind == out->kind && at->q.id == out->id)
+			at->state = BROADCAST_RUNNING;
 	}
 	mutex_unlock(&r->mutex);
 	return out->kind;
 }
 
-void rollcall_end_work(struct fs *fs, enum vs_err outcome)
+void broadcast_end_work(struct fs *fs, enum vs_err outcome)
 {
-	struct rollcall *r = &fs->coherence->rollcall;
+	struct broadcast *r = &fs->coherence->broadcast;
 
 	mutex_lock(&r->mutex);
-	for (struct rollcall_request *at = r->requests; at < r->requests + ROLLCALLS_MAX; at++) {
-		if (at->state == ROLLCALL_RUNNING) {
-			at->state = ROLLCALL_FINISHED;
+	for (struct broadcast_request *at = r->requests; at < r->requests + BROADCASTS_MAX; at++) {
+		if (at->state == BROADCAST_RUNNING) {
+			at->state = BROADCAST_FINISHED;
 			at->outcome = outcome;
 		}
 	}
@@ -107,7 +107,7 @@ struct awaited {
 struct roll {
 	struct awaited *v;
 	size_t count, cap;
-	uint64_t volume; /* that the question is about, or 0 */
+	uint64_t volume; /* that the callback is about, or 0 */
 };
 
 static enum vs_err add_mount(void *arg, const struct replica_mount *m)
@@ -133,10 +133,10 @@ static enum vs_err match_mount(void *wanted, const struct replica_mount *m)
 }
 
 /* VS_OK: pass over the silent mount.  VS_ERR_BUSY: give up.  VS_ERR_TIMEOUT: go on asking. */
-static enum vs_err VS_MUST_USE judge_silence(struct fs *fs, const struct question *q,
+static enum vs_err VS_MUST_USE judge_silence(struct fs *fs, const struct callback *q,
 					     uint64_t session, uint64_t silent_ms)
 {
-	const bool syncs = q->kind == QUESTION_SYNC_ALL;
+	const bool syncs = q->kind == CALLBACK_SYNC_ALL;
 	enum session_writes writes = SESSION_WRITES_NOTHING;
 	struct replica_mount m = {.session = session};
 	enum vs_err err = replica_barrier(fs->replica);
@@ -149,7 +149,7 @@ static enum vs_err VS_MUST_USE judge_silence(struct fs *fs, const struct questio
 		return err == VS_ERR_NOENT ? VS_OK : err;
 	if (m.is_absent)
 		return syncs && writes != SESSION_WRITES_NOTHING ? VS_ERR_BUSY : VS_OK;
-	if (q->kind == QUESTION_USES)
+	if (q->kind == CALLBACK_USES)
 		return silent_ms < TIMEOUT_FAILOVER_MS ? VS_ERR_TIMEOUT : VS_ERR_BUSY;
 	if (!syncs && writes == SESSION_WRITES_NOTHING)
 		return VS_OK;
@@ -161,12 +161,12 @@ static enum vs_err VS_MUST_USE judge_silence(struct fs *fs, const struct questio
 }
 
 /* *is_over: the result is that mount's outcome. */
-static enum vs_err VS_MUST_USE poll_mount(struct fs *fs, const struct question *q,
+static enum vs_err VS_MUST_USE poll_mount(struct fs *fs, const struct callback *q,
 					  struct awaited *m, struct run_clock *clock, bool *is_over)
 {
 	uint8_t answer = ANSWER_NONE;
 	const bool has_answered =
-		!m->mount.is_absent && question_ask(fs, m->mount.session, q, &answer) && answer;
+		!m->mount.is_absent && callback_send(fs, m->mount.session, q, &answer) && answer;
 	const uint64_t now_ms = run_clock_read(clock, fs_now_ms(fs), GAP_MS);
 	enum vs_err err;
 
@@ -187,7 +187,7 @@ static enum vs_err VS_MUST_USE poll_mount(struct fs *fs, const struct question *
 }
 
 /* All mounts get their turn, also after one has failed. */
-static enum vs_err VS_MUST_USE await_all(struct fs *fs, const struct question *q, struct roll *roll,
+static enum vs_err VS_MUST_USE await_all(struct fs *fs, const struct callback *q, struct roll *roll,
 					 char culprit[REPLICA_MOUNT_NAME_MAX])
 {
 	struct run_clock clock = {.mono_ms = fs_now_ms(fs)};
@@ -198,7 +198,7 @@ static enum vs_err VS_MUST_USE await_all(struct fs *fs, const struct question *q
 		const enum vs_err err = poll_mount(fs, q, &roll->v[n], &clock, &is_over);
 		/* One tenant must not keep the store from its snapshots and backups. */
 		const bool is_passed_over =
-			roll->v[n].mount.volume && q->kind == QUESTION_SAVE_ALL && !q->id;
+			roll->v[n].mount.volume && q->kind == CALLBACK_SAVE_ALL && !q->id;
 
 		if (err && !first && !is_passed_over) {
 			first = err;
@@ -215,12 +215,12 @@ static enum vs_err VS_MUST_USE await_all(struct fs *fs, const struct question *q
 	return first;
 }
 
-enum vs_err rollcall_run(struct fs *fs, enum question_kind what, uint64_t volume,
-			 char culprit[REPLICA_MOUNT_NAME_MAX])
+enum vs_err broadcast_run(struct fs *fs, enum callback_kind what, uint64_t volume,
+			  char culprit[REPLICA_MOUNT_NAME_MAX])
 {
 	const uint64_t unique[] = {fs->session, (uint64_t)fs_now(fs),
-				   ++fs->coherence->rollcall.asked};
-	const struct question q = {.kind = what,
+				   ++fs->coherence->broadcast.asked};
+	const struct callback q = {.kind = what,
 				   .id = volume,
 				   .owner = checksum_xxh3(unique, sizeof unique)};
 	struct roll roll = {.volume = volume};
@@ -237,7 +237,7 @@ enum vs_err rollcall_run(struct fs *fs, enum question_kind what, uint64_t volume
 
 static enum holder_answer ask_holders(struct fs *fs, uint64_t id)
 {
-	const struct question q = {.kind = QUESTION_HOLDS, .id = id};
+	const struct callback q = {.kind = CALLBACK_HOLDS, .id = id};
 	struct roll roll = {0};
 	uint8_t answer = HOLDER_UNKNOWN;
 
@@ -249,7 +249,7 @@ static enum holder_answer ask_holders(struct fs *fs, uint64_t id)
 	}
 	for (size_t n = 0; n < roll.count && answer == HOLDER_NO; n++)
 		if (roll.v[n].mount.is_absent ||
-		    !question_ask(fs, roll.v[n].mount.session, &q, &answer))
+		    !callback_send(fs, roll.v[n].mount.session, &q, &answer))
 			answer = HOLDER_UNKNOWN;
 	free(roll.v);
 	return answer;
@@ -257,7 +257,7 @@ static enum holder_answer ask_holders(struct fs *fs, uint64_t id)
 
 bool files_may_be_held(struct fs *fs, uint64_t id)
 {
-	struct rollcall *r = &fs->coherence->rollcall;
+	struct broadcast *r = &fs->coherence->broadcast;
 	enum holder_answer answer;
 	bool is_held;
 

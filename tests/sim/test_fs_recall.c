@@ -1,4 +1,4 @@
-/* test_fs_handover: a mount that is asked to commit does so before it says that it has. */
+/* test_fs_recall: a mount that is asked to commit does so before it says that it has. */
 #include "fs/coherence/coherence_int.h"
 #include "fs/ops/vfs.h"
 #include "tests/sim/client_group.h"
@@ -207,7 +207,7 @@ static void *interrupt_writer(void *arg)
 
 	pass_ms(300);
 	mesh_cut(g->m, g->member, true);
-	g->fs[g->member]->coherence->handover_count = 0;
+	g->fs[g->member]->coherence->recall_count = 0;
 	pass_ms(800);
 	mesh_cut(g->m, g->member, true); /* after reconnect_later */
 	pass_ms(2000);
@@ -236,7 +236,7 @@ static enum vs_err check_listed(struct group *g, const struct vfs_attr *listed)
 	return files_collect_since(g->fs[g->other], listed->id, listed->change);
 }
 
-static void a_listing_notices_a_commit_before_its_question(void **state)
+static void a_listing_notices_a_commit_before_its_callback(void **state)
 {
 	struct vfs_handle *h;
 	struct vfs_attr listed = {0};
@@ -304,7 +304,7 @@ int main(void)
 		cmocka_unit_test(an_open_waits_for_an_owner_without_a_leader),
 		cmocka_unit_test(a_mount_without_a_leader_still_recalls_the_owner),
 		cmocka_unit_test(a_get_outlasts_a_restart_of_the_writer),
-		cmocka_unit_test(a_listing_notices_a_commit_before_its_question),
+		cmocka_unit_test(a_listing_notices_a_commit_before_its_callback),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-#include "consensus/lease/question.h"
+#include "consensus/lease/callback.h"
 
 #include "engine/base/checksum.h"
 
@@ -8,30 +8,30 @@
 #define ROUND_TRIP_MS_MAX 1000u
 #define REPEAT_MS 300u /* while a member vouches for its client */
 
-static uint64_t now_ms(const struct questions *q)
+static uint64_t now_ms(const struct callbacks *q)
 {
 	return q->env->ops->now_mono_ns(q->env) / 1000000;
 }
 
-static struct question_delay *delay_of(struct questions *q, uint64_t session) REQUIRES(q->timing)
+static struct callback_delay *delay_of(struct callbacks *q, uint64_t session) REQUIRES(q->timing)
 {
-	return &q->delay[checksum_xxh3(&session, sizeof session) % QUESTIONS_TIMED];
+	return &q->delay[checksum_xxh3(&session, sizeof session) % CALLBACKS_TIMED];
 }
 
-static _Atomic uint64_t *unheard_of(struct questions *q, uint64_t session)
+static _Atomic uint64_t *unheard_of(struct callbacks *q, uint64_t session)
 {
-	return &q->unheard[session % QUESTIONS_TIMED];
+	return &q->unheard[session % CALLBACKS_TIMED];
 }
 
-static void note_sent(struct questions *q, struct question_sent sent)
+static void note_sent(struct callbacks *q, struct callback_sent sent)
 {
 	sent.time_ms = now_ms(q);
 	mutex_lock(&q->timing);
-	q->sent[sent.token % QUESTIONS_TIMED] = sent;
+	q->sent[sent.token % CALLBACKS_TIMED] = sent;
 	mutex_unlock(&q->timing);
 }
 
-static void pass_back(struct questions *q, const struct question_sent *sent, struct bytes reply)
+static void pass_back(struct callbacks *q, const struct callback_sent *sent, struct bytes reply)
 {
 	const uint8_t answer[2] = {reply.len ? *(const uint8_t *)reply.p : 0};
 
@@ -41,19 +41,19 @@ static void pass_back(struct questions *q, const struct question_sent *sent, str
 
 static void note_reply(void *arg, uint64_t token, struct bytes reply)
 {
-	struct questions *q = arg;
+	struct callbacks *q = arg;
 	const uint64_t time_ms = now_ms(q);
-	struct question_sent sent;
+	struct callback_sent sent;
 
 	mutex_lock(&q->timing);
-	sent = q->sent[token % QUESTIONS_TIMED];
+	sent = q->sent[token % CALLBACKS_TIMED];
 	if (sent.token == token && reply.len) {
 		const uint64_t ms = time_ms - sent.time_ms;
-		struct question_delay *d = delay_of(q, sent.session);
+		struct callback_delay *d = delay_of(q, sent.session);
 
 		/* A fast session must not take the slot of a slow one. */
 		if (d->session == sent.session || ms > ANSWER_MS / 2)
-			*d = (struct question_delay){sent.session, ms < ROUND_TRIP_MS_MAX
+			*d = (struct callback_delay){sent.session, ms < ROUND_TRIP_MS_MAX
 									   ? (uint32_t)ms
 									   : ROUND_TRIP_MS_MAX};
 	}
@@ -62,9 +62,9 @@ static void note_reply(void *arg, uint64_t token, struct bytes reply)
 		pass_back(q, &sent, reply);
 }
 
-static uint32_t patience_ms(struct questions *q, uint64_t session)
+static uint32_t patience_ms(struct callbacks *q, uint64_t session)
 {
-	struct question_delay d;
+	struct callback_delay d;
 
 	mutex_lock(&q->timing);
 	d = *delay_of(q, session);
@@ -72,9 +72,9 @@ static uint32_t patience_ms(struct questions *q, uint64_t session)
 	return ANSWER_MS + (d.session == session ? 2 * d.round_trip_ms : 0);
 }
 
-static void note_silence(struct questions *q, uint64_t session, uint32_t waited_ms)
+static void note_silence(struct callbacks *q, uint64_t session, uint32_t waited_ms)
 {
-	struct question_delay *d;
+	struct callback_delay *d;
 
 	*unheard_of(q, session) = session;
 	mutex_lock(&q->timing);
@@ -84,10 +84,10 @@ static void note_silence(struct questions *q, uint64_t session, uint32_t waited_
 	mutex_unlock(&q->timing);
 }
 
-void questions_init(struct questions *q, struct calls *calls, struct env *env, uint64_t session,
-		    question_relay_fn relay, void *arg)
+void callbacks_init(struct callbacks *q, struct calls *calls, struct env *env, uint64_t session,
+		    callback_relay_fn relay, void *arg)
 {
-	*q = (struct questions){
+	*q = (struct callbacks){
 		.calls = calls, .relay = relay, .relay_arg = arg, .session = session, .env = env};
 	mutex_init(&q->mutex);
 	mutex_init(&q->timing);
@@ -95,13 +95,13 @@ void questions_init(struct questions *q, struct calls *calls, struct env *env, u
 	calls->arg = q;
 }
 
-void questions_fini(struct questions *q)
+void callbacks_fini(struct callbacks *q)
 {
 	mutex_fini(&q->timing);
 	mutex_fini(&q->mutex);
 }
 
-void questions_set_answer(struct questions *q, question_fn answer, void *arg)
+void callbacks_set_answer(struct callbacks *q, callback_answer_fn answer, void *arg)
 {
 	mutex_lock(&q->mutex);
 	q->answer = answer;
@@ -109,32 +109,32 @@ void questions_set_answer(struct questions *q, question_fn answer, void *arg)
 	mutex_unlock(&q->mutex);
 }
 
-static void deliver(struct questions *q, uint64_t session, uint32_t from, uint64_t token,
-		    struct bytes question)
+static void deliver(struct callbacks *q, uint64_t session, uint32_t from, uint64_t token,
+		    struct bytes callback)
 {
 	uint8_t answer = 0;
 	bool answered;
 
 	if (session != q->session) {
-		q->relay(q->relay_arg, session, from, token, question);
+		q->relay(q->relay_arg, session, from, token, callback);
 		return;
 	}
 	mutex_lock(&q->mutex);
 	answered = q->answer;
 	if (answered)
-		answer = q->answer(q->arg, question);
+		answer = q->answer(q->arg, callback);
 	mutex_unlock(&q->mutex);
 	if (answered)
 		calls_reply(q->calls, from, token, bytes_of(&answer, sizeof answer));
 }
 
 struct asking {
-	struct questions *q;
+	struct callbacks *q;
 	uint64_t session;
-	struct bytes question;
+	struct bytes callback;
 	const struct membership *via; /* the members that are to ask too; or NULL */
 	int64_t left_ms; /* counted in waits, so that a suspension of this node takes none */
-	bool is_alive;   /* its member has said so since the question was last sent */
+	bool is_alive;   /* its member has said so since the callback was last sent */
 	uint8_t answer;
 };
 
@@ -143,13 +143,13 @@ static void ask_self(void *arg, uint64_t token)
 	const struct asking *a = arg;
 	uint8_t head[16] = {0};
 	const struct iovec body[] = {{head, sizeof head},
-				     {(void *)(uintptr_t)a->question.p, a->question.len}};
+				     {(void *)(uintptr_t)a->callback.p, a->callback.len}};
 
-	note_sent(a->q, (struct question_sent){.token = token, .session = a->session});
+	note_sent(a->q, (struct callback_sent){.token = token, .session = a->session});
 	put_le64(head + 8, a->session);
 	if (a->via)
-		(void)calls_send(a->q->calls, a->via, NODE_QUESTION, token, body, 2);
-	deliver(a->q, a->session, a->q->calls->id, token, a->question);
+		(void)calls_send(a->q->calls, a->via, NODE_CALLBACK, token, body, 2);
+	deliver(a->q, a->session, a->q->calls->id, token, a->callback);
 }
 
 static bool on_answer(void *arg, uint32_t from, struct bytes reply)
@@ -177,13 +177,13 @@ static uint32_t repeat_ms(void *arg)
 	return REPEAT_MS;
 }
 
-enum vs_err questions_ask(struct questions *q, struct node *n, uint64_t session,
-			  struct bytes question, uint32_t alive_ms, uint8_t *answer)
+enum vs_err callbacks_send(struct callbacks *q, struct node *n, uint64_t session,
+			   struct bytes callback, uint32_t alive_ms, uint8_t *answer)
 {
 	uint8_t head[8];
-	struct iovec body[] = {{head, sizeof head}, {(void *)(uintptr_t)question.p, question.len}};
-	struct asking a = {q, session, question, .left_ms = alive_ms};
-	struct peer_call call = {.kind = NODE_QUESTION,
+	struct iovec body[] = {{head, sizeof head}, {(void *)(uintptr_t)callback.p, callback.len}};
+	struct asking a = {q, session, callback, .left_ms = alive_ms};
+	struct peer_call call = {.kind = NODE_CALLBACK,
 				 .body = body,
 				 .body_count = 2,
 				 .on_reply = on_answer,
@@ -205,11 +205,11 @@ enum vs_err questions_ask(struct questions *q, struct node *n, uint64_t session,
 	return VS_OK;
 }
 
-/* request: a session and a question. */
-static void ask_for(struct questions *q, struct node *n, uint32_t origin, uint64_t origin_token,
+/* request: a session and a callback. */
+static void ask_for(struct callbacks *q, struct node *n, uint32_t origin, uint64_t origin_token,
 		    struct bytes request)
 {
-	const struct question_sent sent = {.token = calls_new_token(q->calls),
+	const struct callback_sent sent = {.token = calls_new_token(q->calls),
 					   .session = get_le64(request.p),
 					   .origin_token = origin_token,
 					   .origin = origin};
@@ -219,11 +219,11 @@ static void ask_for(struct questions *q, struct node *n, uint32_t origin, uint64
 		return;
 	note_sent(q, sent);
 	node_view(n, &view);
-	(void)calls_send(q->calls, &view.members, NODE_QUESTION, sent.token,
+	(void)calls_send(q->calls, &view.members, NODE_CALLBACK, sent.token,
 			 &(struct iovec){(void *)(uintptr_t)request.p, request.len}, 1);
 }
 
-void questions_on_request(struct questions *q, struct node *n, uint32_t from, uint64_t token,
+void callbacks_on_request(struct callbacks *q, struct node *n, uint32_t from, uint64_t token,
 			  struct bytes body)
 {
 	struct bytes rest;
