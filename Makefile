@@ -173,11 +173,11 @@ $(B)/veristore-bench: $(call objs,$(wildcard tests/bench/*.c))
 # on the changed layouts are compiled again.
 $(B)/veristore-next: $(OBJ)/tools/daemon/main.o $(B)/libtools.a $(B)/libfs.a $(LOW)
 	@mkdir -p $(B)/next/fs/state $(B)/next/fs/fuse
-	@sed '/^struct ledger_file {/a uint64_t later;' fs/state/ledger.h >$(B)/next/fs/state/ledger.h
-	@sed '/^struct journal {/a uint64_t later;' fs/fuse/journal.h >$(B)/next/fs/fuse/journal.h
-	@! cmp -s fs/state/ledger.h $(B)/next/fs/state/ledger.h && ! cmp -s fs/fuse/journal.h $(B)/next/fs/fuse/journal.h
+	@sed '/^struct handle_file {/a uint64_t later;' fs/state/handle_table.h >$(B)/next/fs/state/handle_table.h
+	@sed '/^struct inflight {/a uint64_t later;' fs/fuse/inflight.h >$(B)/next/fs/fuse/inflight.h
+	@! cmp -s fs/state/handle_table.h $(B)/next/fs/state/handle_table.h && ! cmp -s fs/fuse/inflight.h $(B)/next/fs/fuse/inflight.h
 	$(call show,LD,$@)$(CC) -iquote $(B)/next $(STD) $(FUSE_CFLAGS) $(LINK_FLAGS) -o $@ \
-		$$(grep -lE 'ledger_(entry|file)|[>&]journal\b' $(SRC_fs) $(SRC_tools)) $^ $(TOOL_LIBS) $(LIBS)
+		$$(grep -lE 'handle_(entry|file)|[>&]inflight\b' $(SRC_fs) $(SRC_tools)) $^ $(TOOL_LIBS) $(LIBS)
 tests: $(B)/veristore-next
 $(MANUAL): $(OBJ)/tools/manual/main.o
 $(S3_LOAD): $(OBJ)/tests/s3/load.o

@@ -20,7 +20,7 @@
 #include "engine/object/object_date.h"
 
 struct fs;
-struct ledger_entry;
+struct handle_entry;
 struct replica;
 struct vfs_handle; /* an open file */
 
@@ -132,10 +132,10 @@ struct vfs_call {
 	 * NULL. */
 	bool (*has_given_up)(void *caller);
 	void *caller;
-	/* Of a write that a later worker may inherit: its enum ledger_progress.  Or NULL. */
+	/* Of a write that a later worker may inherit: its enum request_progress.  Or NULL. */
 	_Atomic uint8_t *progress;
-	uint64_t request;              /* the kernel's number of it; or 0 */
-	struct ledger_entry *decision; /* on a supervised client (ledger.h); or NULL */
+	uint64_t request;                  /* the kernel's number of it; or 0 */
+	struct handle_entry *cached_reply; /* on a supervised client (handle_table.h); or NULL */
 	bool commit_decides; /* a commit of the file's draft is its decisive transaction */
 };
 

@@ -101,7 +101,7 @@ static enum vs_err VS_MUST_USE sweep_key(struct fs *fs, const struct key *k, str
 
 	/* The lock epoch lasts as long as the session, and an abandoned file as the mount. */
 	if (!id || object_find_abandoned(fs->keys, k) != VS_ERR_NOENT ||
-	    (k->b[0] == KEY_PENDING_CONTENT && receipt_is_in_use(id)))
+	    (k->b[0] == KEY_PENDING_CONTENT && commit_marker_is_in_use(id)))
 		return VS_OK;
 	if (k->b[0] == KEY_RECOVERED)
 		return sweep_aside(fs, k);

@@ -4,7 +4,7 @@
 #include "fs/coherence/notify.h"
 #include "fs/record/delegation.h"
 #include "fs/record/owner.h"
-#include "fs/state/ledger.h"
+#include "fs/state/handle_table.h"
 
 /* On a single node every change passes through the mount's kernel. */
 #define SINGLE_NODE_MS (86400u * 1000)
@@ -318,7 +318,7 @@ static uint32_t timeout_ms(uint64_t now, uint64_t until_ms, uint32_t accepted_ms
 
 struct cache_timeouts cache_timeouts(struct fs *fs, const struct vfs_attr *a)
 {
-	const uint32_t alone_ms = ledger_is_open() ? CACHE_SUPERVISED_MS : SINGLE_NODE_MS;
+	const uint32_t alone_ms = handle_table_is_open() ? CACHE_SUPERVISED_MS : SINGLE_NODE_MS;
 	struct cache_timeouts t = {alone_ms, alone_ms};
 
 	if (fs->is_shared && !a) {

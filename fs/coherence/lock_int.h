@@ -6,11 +6,11 @@
 #include "fs/coherence/coherence_int.h"
 #include "fs/coherence/lock_queue.h"
 #include "fs/record/name.h"
-#include "fs/state/ledger.h"
+#include "fs/state/handle_table.h"
 #include "fs/state/spans.h"
 
 #define HEIRS 61u
-#define HOLDER_OF_ROOT 2u /* as ledger_holder.file; the numbers of entries are odd */
+#define HOLDER_OF_ROOT 2u /* as handle_holder.file; the numbers of entries are odd */
 
 enum holder_state {
 	HOLDER_IDLE, /* it has asked for a lock, and holds none now */
@@ -23,7 +23,7 @@ enum holder_state {
 struct holder {
 	struct hash_link link;      /* its key is the file */
 	struct vfs_handle *handle;  /* of its last request */
-	struct ledger_entry *entry; /* or NULL */
+	struct handle_entry *entry; /* or NULL */
 	enum holder_state state;
 	uint64_t owner;
 	uint32_t pid;
@@ -53,11 +53,11 @@ struct lock_table {
 struct holder *holder_find(struct lock_table *t, uint64_t id, uint64_t owner, bool flock);
 /* A new holder of l on the handle's file.  NULL: out of memory. */
 struct holder *holder_add(struct lock_table *t, struct vfs_handle *handle,
-			  const struct object_lock *l, struct ledger_entry *entry);
+			  const struct object_lock *l, struct handle_entry *entry);
 /* The holder of l on the handle's file, which is added if need be.  NULL: out of memory. */
 struct holder *holder_get(struct lock_table *t, struct vfs_handle *handle,
 			  const struct object_lock *l);
-/* Copy its state and epoch to the ledger. */
+/* Copy its state and epoch to the handle table. */
 void holder_record(const struct holder *h);
 /* Make a transition that the table allows, and assert V17. */
 void holder_move(struct fs *fs, struct holder *h, enum holder_state to);

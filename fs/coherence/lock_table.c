@@ -40,7 +40,7 @@ struct holder *holder_find(struct lock_table *t, uint64_t id, uint64_t owner, bo
 }
 
 struct holder *holder_add(struct lock_table *t, struct vfs_handle *handle,
-			  const struct object_lock *l, struct ledger_entry *entry)
+			  const struct object_lock *l, struct handle_entry *entry)
 {
 	struct holder *h = malloc(sizeof *h);
 
@@ -68,8 +68,8 @@ struct holder *holder_get(struct lock_table *t, struct vfs_handle *handle,
 	if (!handle->entry)
 		return h;
 	if (!h->entry)
-		h->entry = ledger_add(
-			&(struct ledger_entry){.kind = LEDGER_HOLDER,
+		h->entry = handle_table_add(
+			&(struct handle_entry){.kind = HANDLE_HOLDER,
 					       .holder = {.owner = l->owner, .flock = l->flock}});
 	if (!h->entry)
 		return NULL;
@@ -80,7 +80,7 @@ struct holder *holder_get(struct lock_table *t, struct vfs_handle *handle,
 void holder_record(const struct holder *h)
 {
 	const uint64_t epochs[HOLDER_STATES] = {
-		[HOLDER_HELD] = h->epoch, [HOLDER_LOST] = LEDGER_LOST};
+		[HOLDER_HELD] = h->epoch, [HOLDER_LOST] = EPOCH_LOST};
 
 	if (h->entry)
 		h->entry->holder.epoch = epochs[h->state];
@@ -141,7 +141,7 @@ struct object_lock holder_remove(struct fs *fs, struct holder *h)
 	vs_assert(!has_ranges(h));
 	fs->coherence->locks->count[HOLDER_IDLE]--;
 	hash_remove(&fs->coherence->locks->holders, &h->link);
-	ledger_remove(h->entry);
+	handle_table_remove(h->entry);
 	free(h->path);
 	free(h);
 	return all;

@@ -13,7 +13,7 @@
 
 #include "fs/draft/guard.h"
 #include "fs/draft/step.h"
-#include "fs/state/ledger.h"
+#include "fs/state/handle_table.h"
 
 /* The draft of a regular file, rebased, or a new one in place. */
 enum vs_err VS_MUST_USE draft_open(struct fs *fs, struct inode *i, struct record_copy *r,
@@ -92,7 +92,7 @@ enum vs_err VS_MUST_USE commit_append(struct fs *fs, struct inode *i, struct dra
 /* Only another mount that has opened it before, or the next worker, can read a removed file. */
 static inline bool commit_is_needed(const struct fs *fs, const struct inode *i)
 {
-	return !name_is_unlinked(i) || ledger_is_open() ||
+	return !name_is_unlinked(i) || handle_table_is_open() ||
 	       (fs->is_shared && i->name != NAME_TEMPORARY);
 }
 /* The commit: everything becomes current, the pending mark goes, the draft is gone. */

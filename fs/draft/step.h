@@ -47,7 +47,7 @@ struct step {
 	uint64_t dropped_bytes; /* of the content that it replaces */
 	uint64_t change;        /* the record's, after the step */
 	uint64_t date;          /* its owner_date_of then */
-	uint64_t receipt;       /* see below; 0: it has none */
+	uint64_t marker;        /* see below; 0: it has none */
 	int64_t delta;          /* of the allocated bytes */
 	uint8_t *data;          /* a copy of the runs, if they are not adjacent */
 };
@@ -64,26 +64,26 @@ enum vs_err VS_MUST_USE step_cut(struct fs *fs, struct inode *i, struct draft *d
 				 struct vfs_call *c, uint64_t from, uint64_t to);
 
 /*
- * A *receipt* is evidence in the store of whether a step has happened, for the next worker
+ * A *commit marker* is evidence in the store of whether a step has happened, for the next worker
  * (redo.h).
  *
  * The file cannot show that, because other mounts may have changed it since, or have written the
- * same bytes.  So a step of logged writes also puts a receipt: the 'N' key (hold.h) of a content
+ * same bytes.  So a step of logged writes also puts a marker: the 'N' key (hold.h) of a content
  * that stays empty, whose value is the file's id and its new change count.  A mount uses a few such
  * keys in turn.  They go with the session, like any hold.  So each is put before its first step,
  * and one that is missing proves nothing.
  *
- * These functions (receipt.c) need no inode lock.
+ * These functions (commit_marker.c) need no inode lock.
  */
 
 /* A content id for one step of that file.  0: there is none, so its outcome would be unknown. */
-uint64_t receipt_take(struct fs *fs, uint64_t file);
+uint64_t commit_marker_take(struct fs *fs, uint64_t file);
 /* The step has ended.  If it may still arrive, its id is not used again. */
-void receipt_give(uint64_t id, bool may_arrive);
+void commit_marker_give(uint64_t id, bool may_arrive);
 /* Whether the sweep has to leave that content's key. */
-bool receipt_is_in_use(uint64_t id);
+bool commit_marker_is_in_use(uint64_t id);
 /* The outcome of a step that cannot arrive any more.  VS_ERR_LOST: it is unknown. */
-enum vs_err VS_MUST_USE receipt_find(struct fs *fs, uint64_t id, uint64_t file, uint64_t change,
-				     bool *has_happened);
+enum vs_err VS_MUST_USE commit_marker_find(struct fs *fs, uint64_t id, uint64_t file,
+					   uint64_t change, bool *has_happened);
 
 #endif

@@ -1,7 +1,7 @@
 #include "fs/fuse/kernel_lock.h"
 
 #include "engine/base/clock.h"
-#include "fs/fuse/journal.h"
+#include "fs/fuse/inflight.h"
 #include "fs/fuse/own_call.h"
 #include "fs/record/inode.h"
 
@@ -54,10 +54,10 @@ struct kernel_lock *kernel_lock_take(struct fuse_request *r, struct inode *i)
 	l->fs = r->fs;
 	l->end_ns = clock_mono_ns() + WAIT_NS;
 	if (r->slot)
-		r->slot->progress = LEDGER_NOT_BEGUN;
+		r->slot->progress = REQUEST_NOT_BEGUN;
 	(void)own_call_run(&l->call, own_call_chown, &(struct vs_cancel){has_waited_enough, l});
 	if (r->slot)
-		r->slot->progress = LEDGER_BEGUN;
+		r->slot->progress = REQUEST_BEGUN;
 	return l;
 }
 

@@ -35,13 +35,13 @@ struct mount_config {
 	 * default_permissions and subtype=veristore are added.  Borrowed during mount_new.
 	 */
 	char *options;
-	bool debug;              /* libfuse logs each request */
-	uint32_t threads;        /* at most; 0 = default (10) */
-	uint32_t read_ahead_kib; /* 0 = default (1024) */
-	uint32_t timeout_ms;     /* a request waits so long for a paused file system (fs_pause) */
-	bool idmap;              /* allow id-mapped mounts of it */
-	struct journal *journal; /* under a supervisor; else NULL */
-	int device; /* with fs_config.resumes: /dev/fuse, for which the journal is open */
+	bool debug;                /* libfuse logs each request */
+	uint32_t threads;          /* at most; 0 = default (10) */
+	uint32_t read_ahead_kib;   /* 0 = default (1024) */
+	uint32_t timeout_ms;       /* a request waits so long for a paused file system (fs_pause) */
+	bool idmap;                /* allow id-mapped mounts of it */
+	struct inflight *inflight; /* under a supervisor; else NULL */
+	int device; /* with fs_config.resumes: /dev/fuse, for which the in-flight table is open */
 	/* Called once when the mount answers, or just before if it resumes. */
 	void (*ready)(void *arg);
 	/* The session is over, but requests may still run.  May be NULL, or called repeatedly. */

@@ -159,7 +159,7 @@ enum vs_err vfs_remove_if(struct fs *fs, struct vfs_call *c, uint64_t dir, struc
 	struct removal r = {.dir = dir, .name = name};
 	enum vs_err err;
 
-	if (decision_is_applied(c->decision))
+	if (reply_cache_is_applied(c->cached_reply))
 		return VS_OK;
 	update_begin(&r.u, fs, c, NULL);
 	r.u.is_decisive = true;

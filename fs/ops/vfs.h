@@ -157,7 +157,7 @@ void vfs_forget(struct fs *fs, uint64_t id);
 
 /*
  * As write(2), with this write's own VFS_OPEN_APPEND and VFS_OPEN_SYNC in place of the handle's.
- * *written may be short.  After LEDGER_WRITTEN it only brings the kernel's pages up to date.
+ * *written may be short.  After REQUEST_WRITTEN it only brings the kernel's pages up to date.
  */
 enum vs_err VS_MUST_USE vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle *h,
 				       uint64_t off, struct bytes data, uint32_t flags,

@@ -1,6 +1,6 @@
 /* handle: the open files of an inode. */
 #include "fs/record/loss.h"
-#include "fs/state/ledger.h"
+#include "fs/state/handle_table.h"
 
 #include <stdlib.h>
 
@@ -73,7 +73,7 @@ void handle_free(struct inode_table *t, struct vfs_handle *h)
 	i->crashed_readers -= is_crashed_reader(h);
 	handle_end_writing(h);
 	atomic_fetch_sub(&t->handles, 1);
-	ledger_remove(h->entry);
+	handle_table_remove(h->entry);
 	free(h);
 }
 

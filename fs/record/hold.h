@@ -11,7 +11,7 @@
  *
  * The value of a 'U' key: u64 file, i64 end of the grace period (replica_grace_ns), whose lowest
  * bit is OBJECT_HOLD_WAS_OPEN.  Of an 'N' key: u64 file, u64 count of changes to the content, or
- * a receipt (fs/draft/step.h).  Older single nodes left both empty.
+ * a commit marker (fs/draft/step.h).  Older single nodes left both empty.
  *
  * Thread rule: thread-safe.
  */

@@ -1,13 +1,13 @@
 #include "fs/record/name.h"
 
-#include "fs/state/ledger.h"
+#include "fs/state/handle_table.h"
 
 #include <stdlib.h>
 
-static void free_ghost(struct ledger_entry *e)
+static void free_ghost(struct handle_entry *e)
 {
 	if (e && e->number)
-		ledger_remove(e);
+		handle_table_remove(e);
 	else
 		free(e);
 }
@@ -29,9 +29,9 @@ void name_move(struct inode_table *t, struct inode *i, enum name_state to)
 
 void name_keep_ghost(struct inode_table *t, struct inode *i, const struct object *attributes)
 {
-	const struct ledger_entry e = {.kind = LEDGER_GHOST, .ghost = {i->id, *attributes}};
+	const struct handle_entry e = {.kind = HANDLE_GHOST, .ghost = {i->id, *attributes}};
 
-	i->ghost = ledger_is_open() ? ledger_add(&e) : NULL;
+	i->ghost = handle_table_is_open() ? handle_table_add(&e) : NULL;
 	if (!i->ghost && (i->ghost = malloc(sizeof e)))
 		memcpy(i->ghost, &e, sizeof e);
 	if (i->ghost)

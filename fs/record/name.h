@@ -37,8 +37,8 @@ static const uint8_t name_transitions[NAME_STATES] = {
 /* Make a transition that the table allows.  NAME_KEPT has its own reference to the inode. */
 void name_move(struct inode_table *t, struct inode *i, enum name_state to);
 /*
- * Keep the attributes of a removed directory until the kernel forgets it, in the ledger if that has
- * room.  Without memory they are dropped.
+ * Keep the attributes of a removed directory until the kernel forgets it, in the handle table if
+ * that has room.  Without memory they are dropped.
  */
 void name_keep_ghost(struct inode_table *t, struct inode *i, const struct object *attributes);
 /* The file was committed, or given up: it is not pending any more. */

@@ -7,7 +7,7 @@
  *   V38  Batches take effect in order, and each at most once.
  *
  * Each stores its number (object_delegation.h) on the condition of the one before, so a batch
- * without an answer is simply sent again.  The ledger keeps both batches for the next worker.
+ * without an answer is simply sent again.  The handle table keeps both batches for the next worker.
  *
  * Delegations make a batch's conditions hold.  They can fail only after an absence, in which
  * another mount has changed the same keys.  Then the queue is *lost*.  Its changes are all in one
@@ -19,9 +19,9 @@
 #define VS_FS_QUEUE_H
 
 #include "fs/record/record.h"
-#include "fs/state/ledger.h"
+#include "fs/state/handle_table.h"
 
-#define QUEUE_TXN_DATA_MAX (LEDGER_BATCH_DATA / 2)
+#define QUEUE_TXN_DATA_MAX (HANDLE_TABLE_BATCH_DATA / 2)
 
 struct queue;
 

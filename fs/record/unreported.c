@@ -21,16 +21,16 @@ static bool updates_in_place(const struct vfs_handle *h)
 	return (h->flags & (VFS_OPEN_MAP | VFS_OPEN_TRUNC | VFS_OPEN_APPEND)) == VFS_OPEN_MAP;
 }
 
-static struct ledger_losses *losses(struct fs *fs)
+static struct handle_table_losses *losses(struct fs *fs)
 {
-	return ledger_is_open() ? &ledger_memory()->losses : &fs->records->losses;
+	return handle_table_is_open() ? &handle_table_memory()->losses : &fs->records->losses;
 }
 
 static _Atomic uint64_t *find(struct fs *fs, uint64_t entry)
 {
-	struct ledger_losses *r = losses(fs);
+	struct handle_table_losses *r = losses(fs);
 
-	for (uint32_t n = 0; n < r->count && n < LEDGER_LOSSES; n++)
+	for (uint32_t n = 0; n < r->count && n < HANDLE_TABLE_LOSSES; n++)
 		if ((r->file[n] & ~CAUSE) == entry)
 			return &r->file[n];
 	return NULL;
@@ -50,13 +50,13 @@ static enum vs_err take(struct fs *fs, uint64_t entry)
 static void remember(struct fs *fs, uint64_t id, uint64_t kind, enum vs_err cause)
 {
 	const uint64_t entry = id | kind;
-	struct ledger_losses *r = losses(fs);
+	struct handle_table_losses *r = losses(fs);
 
 	vs_assert(!(id & (UPDATES | REPORT_ONLY | CAUSE)));
 	if (!find(fs, entry))
-		r->file[r->count++ % LEDGER_LOSSES] = entry |
-						      (cause == VS_ERR_DQUOT ? NO_QUOTA : 0) |
-						      (cause == VS_ERR_NOSPC ? NO_SPACE : 0);
+		r->file[r->count++ % HANDLE_TABLE_LOSSES] = entry |
+							    (cause == VS_ERR_DQUOT ? NO_QUOTA : 0) |
+							    (cause == VS_ERR_NOSPC ? NO_SPACE : 0);
 }
 
 static void add(struct fs *fs, struct vfs_handle *h)

@@ -1,11 +1,11 @@
 /*
  * resume: carries the open files of a supervised mount from one worker process to the next.
  *
- * All workers of a mount use one session, so its locks and holds stay in the store.  The ledger
- * says which handles they belong to.
+ * All workers of a mount use one session, so its locks and holds stay in the store.  The handle
+ * table says which handles they belong to.
  *
- *   V18  When an inode lock is released, and so before the reply, the ledger shows each kernel
- *        handle of the inode, and whether the file has unsaved changes.
+ *   V18  When an inode lock is released, and so before the reply, the handle table shows each
+ *        kernel handle of the inode, and whether the file has unsaved changes.
  *   V19  A resumed handle writes only if its file has lost nothing, and reads only if it cannot
  *        have seen what was lost.  It keeps a lock only if the store has had that lock without a
  *        break; else the lock is lost (V17).
@@ -19,11 +19,11 @@
 #define VS_FS_RESUME_H
 
 #include "fs/record/types.h"
-#include "fs/state/ledger.h"
+#include "fs/state/handle_table.h"
 
 /* --- track.c --- */
 
-/* Enter h, which that request opens.  VS_ERR_NOMEM: the ledger is full. */
+/* Enter h, which that request opens.  VS_ERR_NOMEM: the handle table is full. */
 enum vs_err VS_MUST_USE resume_track(struct fs *fs, struct vfs_handle *h, uint64_t request,
 				     uint64_t *number);
 
@@ -47,9 +47,9 @@ struct resume_report {
 };
 
 /*
- * Open the ledger's files again, and recover what else the session holds.  Call after a barrier.
- * The file system has not started yet (fs_config.resumes), but a single node can notify the kernel.
- * After an error the process has to exit, and the next one can try again.
+ * Open the handle table's files again, and recover what else the session holds.  Call after a
+ * barrier.  The file system has not started yet (fs_config.resumes), but a single node can notify
+ * the kernel.  After an error the process has to exit, and the next one can try again.
  */
 enum vs_err VS_MUST_USE resume_restore(struct fs *fs, struct resume_report *out);
 /*
@@ -57,7 +57,7 @@ enum vs_err VS_MUST_USE resume_restore(struct fs *fs, struct resume_report *out)
  * *own_change: the record's change count after either, or 0.  VS_ERR_LOST: it is unknown which
  * writes are stored.
  */
-enum vs_err VS_MUST_USE replay_settle(struct fs *fs, struct ledger_entry *log,
+enum vs_err VS_MUST_USE replay_settle(struct fs *fs, struct handle_entry *log,
 				      uint64_t *own_change);
 
 #endif

@@ -3,7 +3,7 @@
 #include "engine/base/hash.h"
 #include "engine/base/thread.h"
 #include "fs/state/grant.h"
-#include "fs/state/ledger.h"
+#include "fs/state/handle_table.h"
 
 #include <stdlib.h>
 #include <sys/queue.h>
@@ -24,7 +24,7 @@ struct node {
 	uint64_t lookups;
 	enum known_kind kind;
 	bool is_dir;
-	struct ledger_entry *saved; /* or NULL */
+	struct handle_entry *saved; /* or NULL */
 };
 
 struct known {
@@ -45,11 +45,11 @@ static struct entry *find_entry(const struct known *k, uint64_t dir, struct byte
 	return e;
 }
 
-/* Copy the node and its latest name to the ledger, for the next worker. */
+/* Copy the node and its latest name to the handle table, for the next worker. */
 static void save(const struct node *n)
 {
 	const struct entry *e = LIST_FIRST(&n->entries);
-	struct ledger_known *to = n->saved ? &n->saved->known : NULL;
+	struct handle_known *to = n->saved ? &n->saved->known : NULL;
 
 	if (!to)
 		return;
@@ -89,7 +89,7 @@ static void remove_node(struct known *k, struct node *n)
 	TAILQ_REMOVE(&k->by_age[n->is_dir], n, by_age);
 	k->count[n->is_dir]--;
 	k->bytes -= sizeof *n;
-	ledger_remove(n->saved);
+	handle_table_remove(n->saved);
 	free(n);
 }
 
@@ -142,7 +142,7 @@ void known_free(struct known *k)
 }
 
 /* Find or add the node, and make it the latest.  NULL: no memory. */
-static struct node *use_node(struct known *k, uint64_t id, bool is_dir, struct ledger_entry *saved)
+static struct node *use_node(struct known *k, uint64_t id, bool is_dir, struct handle_entry *saved)
 {
 	struct node *n = hash_find(&k->nodes, id);
 
@@ -151,10 +151,10 @@ static struct node *use_node(struct known *k, uint64_t id, bool is_dir, struct l
 	} else if ((n = calloc(1, sizeof *n))) {
 		n->is_dir = is_dir;
 		k->count[is_dir]++;
-		n->saved = saved || !ledger_is_open()
+		n->saved = saved || !handle_table_is_open()
 				   ? saved
-				   : ledger_add(&(struct ledger_entry){.kind = LEDGER_KNOWN,
-								       .known.id = id});
+				   : handle_table_add(&(struct handle_entry){.kind = HANDLE_KNOWN,
+									     .known.id = id});
 		hash_add(&k->nodes, &n->link, id);
 		k->bytes += sizeof *n;
 	} else {
@@ -168,24 +168,24 @@ static struct node *use_node(struct known *k, uint64_t id, bool is_dir, struct l
 
 static int by_order(const void *a, const void *b)
 {
-	const struct ledger_entry *const *x = a, *const *y = b;
+	const struct handle_entry *const *x = a, *const *y = b;
 
 	return ((*x)->known.order > (*y)->known.order) - ((*x)->known.order < (*y)->known.order);
 }
 
 enum vs_err known_restore(struct known *k)
 {
-	const size_t count = k->limit_bytes ? ledger_count(LEDGER_KNOWN) : 0;
-	struct ledger_entry **v = calloc(count + 1, sizeof(struct ledger_entry *));
+	const size_t count = k->limit_bytes ? handle_table_count(HANDLE_KNOWN) : 0;
+	struct handle_entry **v = calloc(count + 1, sizeof(struct handle_entry *));
 	size_t done;
 
 	if (!v)
 		return VS_ERR_NOMEM;
 	for (size_t n = 0; n < count; n++)
-		v[n] = ledger_next_of(n ? v[n - 1] : NULL, LEDGER_KNOWN);
-	qsort(v, count, sizeof(struct ledger_entry *), by_order);
+		v[n] = handle_table_next_of(n ? v[n - 1] : NULL, HANDLE_KNOWN);
+	qsort(v, count, sizeof(struct handle_entry *), by_order);
 	for (done = 0; done < count; done++) {
-		const struct ledger_known *was = &v[done]->known;
+		const struct handle_known *was = &v[done]->known;
 		struct node *n = use_node(k, was->id, was->kind == KNOWN_DIR, v[done]);
 
 		if (!n)

@@ -32,8 +32,7 @@ enum known_kind {
 /* NULL: no memory. */
 struct known *known_new(size_t limit_bytes);
 void known_free(struct known *k);
-/* Fill a table that is not in use yet from the ledger, where the last worker kept a copy.
- * VS_ERR_NOMEM. */
+/* Fill an unused table from the last worker's copy in the handle table.  VS_ERR_NOMEM. */
 enum vs_err VS_MUST_USE known_restore(struct known *k);
 
 /* Count a lookup.  The name no longer stands for another object. */

@@ -827,14 +827,14 @@ static void no_write_is_committed_under_a_new_mapping(void **state)
 	vfs_release(w.fs, h);
 }
 
-/* The end of a session removes its receipts.  A worker that crashes then tells no successor. */
-static void a_step_without_its_receipt_is_not_repeated(void **state)
+/* The end of a session removes its markers.  A worker that crashes then tells no successor. */
+static void a_step_without_its_marker_is_not_repeated(void **state)
 {
 	const uint64_t id = make_file(&w, OBJECT_ROOT, "f", "log");
-	const uint64_t receipt = receipt_take(w.fs, id);
-	const struct ledger_entry under_way = {
-		.redo = {.id = id, .proposed = attr_of(&w, id).change, .receipt = receipt}};
-	struct ledger_entry log = under_way;
+	const uint64_t marker = commit_marker_take(w.fs, id);
+	const struct handle_entry under_way = {
+		.redo = {.id = id, .proposed = attr_of(&w, id).change, .marker = marker}};
+	struct handle_entry log = under_way;
 	uint64_t own_change = UINT64_MAX;
 
 	(void)state;
@@ -843,7 +843,7 @@ static void a_step_without_its_receipt_is_not_repeated(void **state)
 	end_session();
 	log = under_way;
 	assert_int_equal(replay_settle(w.fs, &log, &own_change), VS_ERR_LOST);
-	receipt_give(receipt, true);
+	commit_marker_give(marker, true);
 }
 
 int main(void)
@@ -875,7 +875,7 @@ int main(void)
 		T(no_write_is_committed_under_a_new_mapping),
 		T(recovery_meets_late_write),
 		T(a_swept_replacement_is_not_committed),
-		T(a_step_without_its_receipt_is_not_repeated),
+		T(a_step_without_its_marker_is_not_repeated),
 		T(incomplete_tmpfile_gets_no_name)};
 #undef T
 

@@ -14,20 +14,20 @@
 
 /* What 0.6.0 writes for `sample`.  Never change it. */
 #define FIXTURE "tests/fixtures/mount-state-1"
-#define NUMBER(index) ((UINT64_C(7) * LEDGER_ENTRIES + (index)) * 2 + 1)
+#define NUMBER(index) ((UINT64_C(7) * HANDLE_ENTRIES + (index)) * 2 + 1)
 
 struct memory {
-	struct journal journal;
-	struct ledger ledger;
+	struct inflight inflight;
+	struct handle_table handles;
 };
 
 /* Each flag has a pattern of its own over the four handles. */
-static void add_handle(struct ledger *l, uint32_t n)
+static void add_handle(struct handle_table *l, uint32_t n)
 {
 	const uint32_t index = l->used++;
 
-	l->entry[index] = (struct ledger_entry){.number = NUMBER(index), .request = 100 + n};
-	l->entry[index].file = (struct ledger_file){.id = 20,
+	l->entry[index] = (struct handle_entry){.number = NUMBER(index), .request = 100 + n};
+	l->entry[index].file = (struct handle_file){.id = 20,
 						    .previous = 21,
 						    .change = 22,
 						    .date_ns = -23,
@@ -67,9 +67,9 @@ static void add_handle(struct ledger *l, uint32_t n)
 							      .old_metadata = n == 2}};
 }
 
-static struct ledger_entry *add(struct ledger *l, enum ledger_kind kind)
+static struct handle_entry *add(struct handle_table *l, enum handle_kind kind)
 {
-	struct ledger_entry *e = &l->entry[l->used];
+	struct handle_entry *e = &l->entry[l->used];
 
 	e->number = NUMBER(l->used++);
 	e->kind = kind;
@@ -78,36 +78,36 @@ static struct ledger_entry *add(struct ledger *l, enum ledger_kind kind)
 
 static void sample(struct memory *m)
 {
-	struct journal *j = &m->journal;
-	struct ledger *l = &m->ledger;
+	struct inflight *j = &m->inflight;
+	struct handle_table *l = &m->handles;
 
 	j->root = 2;
 	j->device = 3;
 	j->shared = true;
 	j->init_len = 8;
 	j->init[0] = 4;
-	j->slot[j->used++] = (struct journal_slot){.request = {48, 5, 6, 7, 8, 9},
-						   .doomed_ns = 10,
-						   .is_repeated = true,
-						   .progress = LEDGER_BEGUN};
+	j->slot[j->used++] = (struct inflight_slot){.request = {48, 5, 6, 7, 8, 9},
+						    .doomed_ns = 10,
+						    .is_repeated = true,
+						    .progress = REQUEST_BEGUN};
 	l->generation = 7;
 	for (uint32_t n = 0; n < 4; n++)
 		add_handle(l, n);
 	l->used++; /* a free entry */
-	add(l, LEDGER_DIRECTORY)->directory = (struct replica_ids){40, 41, 42};
-	add(l, LEDGER_HOLDER)->holder =
-		(struct ledger_holder){.file = NUMBER(0), .owner = 43, .epoch = 44, .flock = true};
-	add(l, LEDGER_PAGES)->pages = (struct ledger_pages){NUMBER(1), 45, 46};
-	add(l, LEDGER_STALE)->stale.id = 47;
-	add(l, LEDGER_DOUBT)->doubt = 48;
-	add(l, LEDGER_KNOWN)->known = (struct ledger_known){.id = 49,
+	add(l, HANDLE_DIRECTORY)->directory = (struct replica_ids){40, 41, 42};
+	add(l, HANDLE_HOLDER)->holder =
+		(struct handle_holder){.file = NUMBER(0), .owner = 43, .epoch = 44, .flock = true};
+	add(l, HANDLE_PAGES)->pages = (struct handle_pages){NUMBER(1), 45, 46};
+	add(l, HANDLE_STALE)->stale.id = 47;
+	add(l, HANDLE_DOUBT)->doubt = 48;
+	add(l, HANDLE_KNOWN)->known = (struct handle_known){.id = 49,
 							    .dir = 50,
 							    .lookups = 51,
 							    .order = 52,
 							    .kind = KNOWN_DIR,
 							    .name_len = 4,
 							    .name = "name"};
-	add(l, LEDGER_GHOST)->ghost = (struct ledger_ghost){53,
+	add(l, HANDLE_GHOST)->ghost = (struct handle_ghost){53,
 							    {.flags = 54,
 							     .mode = 55,
 							     .uid = 56,
@@ -125,18 +125,18 @@ static void sample(struct memory *m)
 							     .entries = 68,
 							     .rdev = 69,
 							     .change = 70}};
-	add(l, LEDGER_REDO)->redo =
-		(struct ledger_redo){.id = 20, .replaces = true, .first = 1, .last = 2, .count = 2};
-	l->block[1] = (struct ledger_block){
+	add(l, HANDLE_REDO)->redo =
+		(struct handle_redo){.id = 20, .replaces = true, .first = 1, .last = 2, .count = 2};
+	l->block[1] = (struct redo_block){
 		.off = 4094, .len = 2, .appends = true, .next = 2, .bytes = "ab"};
-	l->block[2] = (struct ledger_block){.off = 4096, .len = 1, .last = true, .bytes = "c"};
-	l->lookup[alias_index(71)] = (struct ledger_lookup){.id = 71,
-							    .change = 72,
-							    .size = 73,
-							    .name = 74,
-							    .ended = 75,
-							    .names = 76,
-							    .moved = true};
+	l->block[2] = (struct redo_block){.off = 4096, .len = 1, .last = true, .bytes = "c"};
+	l->lookup[alias_index(71)] = (struct last_lookup){.id = 71,
+							  .change = 72,
+							  .size = 73,
+							  .name = 74,
+							  .ended = 75,
+							  .names = 76,
+							  .moved = true};
 	l->losses.file[l->losses.count++] = 77;
 	l->queue.number = 78;
 	l->queue.refuses_for_good = true;
@@ -159,7 +159,7 @@ static char *list_of(const struct memory *m, size_t *len)
 	char *list;
 	FILE *f = open_memstream(&list, len);
 
-	assert_true(mount_state_write(&m->journal, &m->ledger, f));
+	assert_true(mount_state_write(&m->inflight, &m->handles, f));
 	fclose(f);
 	return list;
 }
@@ -181,7 +181,7 @@ static struct memory *memory_from(char *list, size_t len)
 {
 	struct memory *m = memory_new();
 	FILE *f = fmemopen(list, len, "r");
-	const bool is_read = mount_state_read(f, &m->journal, &m->ledger);
+	const bool is_read = mount_state_read(f, &m->inflight, &m->handles);
 
 	fclose(f);
 	if (!is_read)
@@ -197,12 +197,13 @@ static void expect_sample(char *list, size_t len)
 
 	assert_non_null(m);
 	sample(wanted);
-	assert_memory_equal(&m->journal, &wanted->journal, offsetof(struct journal, slot[2]));
-	assert_memory_equal(&m->ledger, &wanted->ledger, offsetof(struct ledger, entry[20]));
-	assert_memory_equal(m->ledger.block, wanted->ledger.block, 4 * sizeof *m->ledger.block);
-	SAME(ledger.lookup);
-	SAME(ledger.losses);
-	SAME(ledger.queue);
+	assert_memory_equal(&m->inflight, &wanted->inflight, offsetof(struct inflight, slot[2]));
+	assert_memory_equal(&m->handles, &wanted->handles,
+			    offsetof(struct handle_table, entry[20]));
+	assert_memory_equal(m->handles.block, wanted->handles.block, 4 * sizeof *m->handles.block);
+	SAME(handles.lookup);
+	SAME(handles.losses);
+	SAME(handles.queue);
 	munmap(m, sizeof *m);
 	munmap(wanted, sizeof *m);
 }

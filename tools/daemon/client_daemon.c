@@ -165,7 +165,7 @@ static bool open_session(struct client_daemon *d)
 	if (!err)
 		err = open_client(d, &cc, why);
 	if (!err && supervised_resumes())
-		journal_settle(settle_outcome, d->client);
+		inflight_settle(settle_outcome, d->client);
 	if (!err && *c->cluster.cert)
 		err = worker_start(&d->reloader, reload_certificates, d);
 	if (err && process_is_to_end(p))
@@ -195,7 +195,7 @@ static bool find_root(const struct client_daemon *d, uint64_t *root)
 	enum vs_err err = VS_OK;
 
 	if (supervised_resumes())
-		*root = supervised_memory()->journal.root;
+		*root = supervised_memory()->inflight.root;
 	else
 		err = subdir_resolve(d->fs, path, root);
 	if (err == VS_ERR_NOENT)
@@ -213,7 +213,7 @@ static bool find_mount(const struct process *p, struct mountinfo *out)
 {
 	if (!supervised_resumes())
 		return mountinfo_veristore(p->place.path, out);
-	*out = (struct mountinfo){.minor = minor(supervised_memory()->journal.device),
+	*out = (struct mountinfo){.minor = minor(supervised_memory()->inflight.device),
 				  .owner = getuid()};
 	return true;
 }

@@ -446,7 +446,7 @@ bool process_mount(struct process *p, struct fs *fs, uint64_t root, bool may_wai
 		.options = options,
 		.debug = c->debug,
 		.idmap = c->idmap,
-		.journal = supervised_memory() ? &supervised_memory()->journal : NULL,
+		.inflight = supervised_memory() ? &supervised_memory()->inflight : NULL,
 		.device = SUPERVISION_FD_DEVICE,
 		.ready = ready,
 		.ending = begin_ending,

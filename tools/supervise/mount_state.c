@@ -29,8 +29,8 @@ _Static_assert(VFS_OPEN_TRUNC == 1 && VFS_OPEN_APPEND == 2 && VFS_OPEN_NOATIME =
 		       VFS_OPEN_LATER == 16384,
 	       "the flags of handles");
 _Static_assert(KNOWN_FILE == 1 && KNOWN_VIEWS == 2 && KNOWN_DIR == 3, "the kinds of lookups");
-_Static_assert(LEDGER_BEGUN == 1, "the progress of a request that changes nothing");
-_Static_assert(LEDGER_BLOCK_BYTES == BYTES_MAX, "a write fills at most a block");
+_Static_assert(REQUEST_BEGUN == 1, "the progress of a request that changes nothing");
+_Static_assert(REDO_BLOCK_BYTES == BYTES_MAX, "a write fills at most a block");
 
 enum kind {
 	END = 0,
@@ -62,17 +62,17 @@ struct field {
 	{                                                                   \
 		offsetof(struct type, name), sizeof((struct type *)0)->name \
 	}
-#define ENTRY(name) FIELD(ledger_entry, name)
+#define ENTRY(name) FIELD(handle_entry, name)
 #define FIELDS(...) ((const struct field[]){__VA_ARGS__, {0, 0}})
 #define ONE_NUMBER FIELDS({0, sizeof(uint64_t)})
 
 /* This is the format: add only at the ends. */
 static const struct field *const fields[KINDS] = {
 	[END] = (const struct field[]){{0, 0}},
-	[MOUNT] = FIELDS(FIELD(journal, root), FIELD(journal, device), FIELD(journal, shared),
-			 FIELD(journal, decides)),
-	[REQUEST] = FIELDS(FIELD(journal_slot, doomed_ns), FIELD(journal_slot, is_repeated),
-			   FIELD(journal_slot, is_unrepeatable), FIELD(journal_slot, progress)),
+	[MOUNT] = FIELDS(FIELD(inflight, root), FIELD(inflight, device), FIELD(inflight, shared),
+			 FIELD(inflight, has_reply_cache)),
+	[REQUEST] = FIELDS(FIELD(inflight_slot, doomed_ns), FIELD(inflight_slot, is_repeated),
+			   FIELD(inflight_slot, is_unrepeatable), FIELD(inflight_slot, progress)),
 	[FILE_HANDLE] = FIELDS(
 		ENTRY(number), ENTRY(request), ENTRY(file.id), ENTRY(file.flags), ENTRY(file.name),
 		ENTRY(file.usage), ENTRY(file.loss), ENTRY(file.previous), ENTRY(file.written),
@@ -110,15 +110,16 @@ static const struct field *const fields[KINDS] = {
 		       ENTRY(ghost.attributes.content), ENTRY(ghost.attributes.session),
 		       ENTRY(ghost.attributes.parent), ENTRY(ghost.attributes.entries),
 		       ENTRY(ghost.attributes.rdev), ENTRY(ghost.attributes.change)),
-	[LAST_LOOKUP] = FIELDS(FIELD(ledger_lookup, id), FIELD(ledger_lookup, change),
-			       FIELD(ledger_lookup, size), FIELD(ledger_lookup, name),
-			       FIELD(ledger_lookup, ended), FIELD(ledger_lookup, names),
-			       FIELD(ledger_lookup, moved)),
+	[LAST_LOOKUP] =
+		FIELDS(FIELD(last_lookup, id), FIELD(last_lookup, change), FIELD(last_lookup, size),
+		       FIELD(last_lookup, name), FIELD(last_lookup, ended),
+		       FIELD(last_lookup, names), FIELD(last_lookup, moved)),
 	[REPLACEMENT] = FIELDS(ENTRY(number), ENTRY(redo.id), ENTRY(redo.replaces)),
-	[REPLACEMENT_WRITE] = FIELDS(FIELD(ledger_block, off), FIELD(ledger_block, appends),
-				     FIELD(ledger_block, last)),
+	[REPLACEMENT_WRITE] =
+		FIELDS(FIELD(redo_block, off), FIELD(redo_block, appends), FIELD(redo_block, last)),
 	[UNREPORTED_LOSS] = ONE_NUMBER,
-	[QUEUE] = FIELDS(FIELD(ledger_queue, number), FIELD(ledger_queue, refuses_for_good)),
+	[QUEUE] = FIELDS(FIELD(handle_table_queue, number),
+			 FIELD(handle_table_queue, refuses_for_good)),
 	[LOST_IN_QUEUE] = ONE_NUMBER,
 };
 
@@ -174,7 +175,7 @@ static void write_numbers(FILE *to, enum kind kind, const void *base)
 	write_record(to, kind, base, bytes_text(""));
 }
 
-static void write_request(FILE *to, const struct journal_slot *s)
+static void write_request(FILE *to, const struct inflight_slot *s)
 {
 	struct fuse_in_header head;
 
@@ -185,7 +186,7 @@ static void write_request(FILE *to, const struct journal_slot *s)
 				      head.len < sizeof s->request ? head.len : sizeof s->request));
 }
 
-static void write_replacement(FILE *to, const struct ledger *l, const struct ledger_entry *e)
+static void write_replacement(FILE *to, const struct handle_table *l, const struct handle_entry *e)
 {
 	write_numbers(to, REPLACEMENT, e);
 	for (uint32_t n = e->redo.first; n; n = l->block[n].next)
@@ -194,43 +195,43 @@ static void write_replacement(FILE *to, const struct ledger *l, const struct led
 }
 
 /* Without a default, so that the compiler asks for each new kind of entry. */
-static void write_entry(FILE *to, const struct ledger *l, const struct ledger_entry *e)
+static void write_entry(FILE *to, const struct handle_table *l, const struct handle_entry *e)
 {
-	switch ((enum ledger_kind)e->kind) {
-	case LEDGER_FILE:
+	switch ((enum handle_kind)e->kind) {
+	case HANDLE_FILE:
 		write_numbers(to, FILE_HANDLE, e);
 		break;
-	case LEDGER_DIRECTORY:
+	case HANDLE_DIRECTORY:
 		write_numbers(to, DIRECTORY_HANDLE, e);
 		break;
-	case LEDGER_HOLDER:
+	case HANDLE_HOLDER:
 		write_numbers(to, LOCK_HOLDER, e);
 		break;
-	case LEDGER_PAGES:
+	case HANDLE_PAGES:
 		write_numbers(to, CURRENT_PAGES, e);
 		break;
-	case LEDGER_STALE:
+	case HANDLE_STALE:
 		write_numbers(to, STALE_PAGES, e);
 		break;
-	case LEDGER_DOUBT:
+	case HANDLE_DOUBT:
 		write_numbers(to, DOUBTED_SIZE, e);
 		break;
-	case LEDGER_KNOWN:
+	case HANDLE_KNOWN:
 		write_record(to, KNOWN_OBJECT, e, bytes_of(e->known.name, e->known.name_len));
 		break;
-	case LEDGER_GHOST:
+	case HANDLE_GHOST:
 		write_numbers(to, REMOVED_DIRECTORY, e);
 		break;
-	case LEDGER_REDO: /* other writes are committed */
+	case HANDLE_REDO: /* other writes are committed */
 		if (e->redo.replaces)
 			write_replacement(to, l, e);
 		break;
-	case LEDGER_DECISION: /* every change has its answer */
+	case HANDLE_REPLY: /* every change has its answer */
 		break;
 	}
 }
 
-bool mount_state_write(const struct journal *j, const struct ledger *l, FILE *to)
+bool mount_state_write(const struct inflight *j, const struct handle_table *l, FILE *to)
 {
 	const uint64_t losses = l->losses.count;
 
@@ -241,11 +242,12 @@ bool mount_state_write(const struct journal *j, const struct ledger *l, FILE *to
 	for (uint32_t n = 0; n < l->used; n++)
 		if (l->entry[n].number)
 			write_entry(to, l, &l->entry[n]);
-	for (uint32_t n = 0; n < LEDGER_LOOKUPS; n++)
+	for (uint32_t n = 0; n < LAST_LOOKUPS; n++)
 		if (l->lookup[n].id)
 			write_numbers(to, LAST_LOOKUP, &l->lookup[n]);
-	for (uint64_t n = losses > LEDGER_LOSSES ? losses - LEDGER_LOSSES : 0; n < losses; n++) {
-		const uint64_t loss = l->losses.file[n % LEDGER_LOSSES];
+	for (uint64_t n = losses > HANDLE_TABLE_LOSSES ? losses - HANDLE_TABLE_LOSSES : 0;
+	     n < losses; n++) {
+		const uint64_t loss = l->losses.file[n % HANDLE_TABLE_LOSSES];
 
 		write_numbers(to, UNREPORTED_LOSS, &loss);
 	}
@@ -259,9 +261,9 @@ bool mount_state_write(const struct journal *j, const struct ledger *l, FILE *to
 /* --- reading --- */
 
 struct reading {
-	struct journal *journal;
-	struct ledger *ledger;
-	struct ledger_redo *log; /* of the latest REPLACEMENT */
+	struct inflight *inflight;
+	struct handle_table *handles;
+	struct handle_redo *log; /* of the latest REPLACEMENT */
 	uint32_t blocks;         /* in use; number 0 stands for none */
 
 	/* The present record. */
@@ -303,35 +305,35 @@ static bool take_bytes(const struct reading *r, void *to, size_t cap)
 	return r->len <= cap;
 }
 
-/* The kernel has the number of a handle, and that gives the place (ledger_find).  NULL: none. */
-static struct ledger_entry *take_entry(const struct reading *r, enum ledger_kind kind)
+/* The kernel has the number of a handle, which gives the place (handle_table_find).  NULL: none. */
+static struct handle_entry *take_entry(const struct reading *r, enum handle_kind kind)
 {
 	const uint64_t number = r->count ? get_le64(r->numbers) : 0;
-	const uint32_t index = number / 2 % LEDGER_ENTRIES;
-	struct ledger *l = r->ledger;
-	struct ledger_entry *e = &l->entry[index];
+	const uint32_t index = number / 2 % HANDLE_ENTRIES;
+	struct handle_table *l = r->handles;
+	struct handle_entry *e = &l->entry[index];
 
 	if (number % 2 == 0 || e->number || !take_numbers(r, e))
 		return NULL;
 	e->kind = kind;
 	if (l->used <= index)
 		l->used = index + 1;
-	if (l->generation < number / 2 / LEDGER_ENTRIES)
-		l->generation = number / 2 / LEDGER_ENTRIES;
+	if (l->generation < number / 2 / HANDLE_ENTRIES)
+		l->generation = number / 2 / HANDLE_ENTRIES;
 	return e;
 }
 
 static bool take_request(const struct reading *r)
 {
-	struct journal *j = r->journal;
-	struct journal_slot *s = j->used < JOURNAL_SLOTS ? &j->slot[j->used++] : NULL;
+	struct inflight *j = r->inflight;
+	struct inflight_slot *s = j->used < INFLIGHT_SLOTS ? &j->slot[j->used++] : NULL;
 
 	return s && take_numbers(r, s) && take_bytes(r, s->request, sizeof s->request);
 }
 
 static bool take_known(const struct reading *r)
 {
-	struct ledger_entry *e = take_entry(r, LEDGER_KNOWN);
+	struct handle_entry *e = take_entry(r, HANDLE_KNOWN);
 
 	if (e && take_bytes(r, e->known.name, sizeof e->known.name))
 		e->known.name_len = (uint8_t)r->len;
@@ -340,17 +342,17 @@ static bool take_known(const struct reading *r)
 
 static bool take_lookup(const struct reading *r)
 {
-	struct ledger_lookup found = {.id = 0};
+	struct last_lookup found = {.id = 0};
 
 	if (!take_numbers(r, &found))
 		return false;
-	r->ledger->lookup[alias_index(found.id)] = found;
+	r->handles->lookup[alias_index(found.id)] = found;
 	return true;
 }
 
 static bool take_replacement(struct reading *r)
 {
-	struct ledger_entry *e = take_entry(r, LEDGER_REDO);
+	struct handle_entry *e = take_entry(r, HANDLE_REDO);
 
 	r->log = e ? &e->redo : NULL;
 	return e;
@@ -358,9 +360,9 @@ static bool take_replacement(struct reading *r)
 
 static bool take_write(struct reading *r)
 {
-	struct ledger_block *blocks = r->ledger->block, *b;
+	struct redo_block *blocks = r->handles->block, *b;
 
-	if (!r->log || ++r->blocks == LEDGER_BLOCKS)
+	if (!r->log || ++r->blocks == REDO_BLOCKS)
 		return false;
 	*(r->log->last ? &blocks[r->log->last].next : &r->log->first) = r->blocks;
 	r->log->last = r->blocks;
@@ -372,32 +374,32 @@ static bool take_write(struct reading *r)
 
 static bool take_record(struct reading *r)
 {
-	struct ledger *l = r->ledger;
+	struct handle_table *l = r->handles;
 	uint64_t number = 0;
 
 	switch ((enum kind)r->kind) {
 	case MOUNT:
-		r->journal->init_len = r->len;
-		return take_numbers(r, r->journal) &&
-		       take_bytes(r, r->journal->init, sizeof r->journal->init);
+		r->inflight->init_len = r->len;
+		return take_numbers(r, r->inflight) &&
+		       take_bytes(r, r->inflight->init, sizeof r->inflight->init);
 	case REQUEST:
 		return take_request(r);
 	case FILE_HANDLE:
-		return take_entry(r, LEDGER_FILE);
+		return take_entry(r, HANDLE_FILE);
 	case DIRECTORY_HANDLE:
-		return take_entry(r, LEDGER_DIRECTORY);
+		return take_entry(r, HANDLE_DIRECTORY);
 	case LOCK_HOLDER:
-		return take_entry(r, LEDGER_HOLDER);
+		return take_entry(r, HANDLE_HOLDER);
 	case CURRENT_PAGES:
-		return take_entry(r, LEDGER_PAGES);
+		return take_entry(r, HANDLE_PAGES);
 	case STALE_PAGES:
-		return take_entry(r, LEDGER_STALE);
+		return take_entry(r, HANDLE_STALE);
 	case DOUBTED_SIZE:
-		return take_entry(r, LEDGER_DOUBT);
+		return take_entry(r, HANDLE_DOUBT);
 	case KNOWN_OBJECT:
 		return take_known(r);
 	case REMOVED_DIRECTORY:
-		return take_entry(r, LEDGER_GHOST);
+		return take_entry(r, HANDLE_GHOST);
 	case LAST_LOOKUP:
 		return take_lookup(r);
 	case REPLACEMENT:
@@ -407,21 +409,21 @@ static bool take_record(struct reading *r)
 	case UNREPORTED_LOSS:
 		if (!take_numbers(r, &number))
 			return false;
-		l->losses.file[l->losses.count++ % LEDGER_LOSSES] = number;
+		l->losses.file[l->losses.count++ % HANDLE_TABLE_LOSSES] = number;
 		return true;
 	case QUEUE:
 		return take_numbers(r, &l->queue);
 	case LOST_IN_QUEUE:
-		return l->queue.lost_count < LEDGER_LOST_FILES &&
+		return l->queue.lost_count < HANDLE_TABLE_LOST_FILES &&
 		       take_numbers(r, &l->queue.lost[l->queue.lost_count++]);
 	default:
 		return false;
 	}
 }
 
-bool mount_state_read(FILE *from, struct journal *j, struct ledger *l)
+bool mount_state_read(FILE *from, struct inflight *j, struct handle_table *l)
 {
-	struct reading r = {.journal = j, .ledger = l};
+	struct reading r = {.inflight = j, .handles = l};
 	char head[HEAD_LEN];
 
 	vs_assert(!j->used && !l->used);

@@ -1,7 +1,7 @@
 /*
  * mount_state: what the kernel still refers to in a suspended mount, as a list that every later
- * release reads.  The journal and the ledger have the layout of one build, so a planned restart
- * passes them on in this form.
+ * release reads.  The in-flight table and the handle table have the layout of one build, so a
+ * planned restart passes them on in this form.
  *
  * Format, little-endian: "VSMS", u32 version 1, and records up to one of kind 0.  A record has
  * u32 kind, u32 count, u32 len, `count` numbers of 64 bits, and `len` bytes.  The tables in
@@ -15,14 +15,15 @@
 #ifndef VS_TOOLS_MOUNT_STATE_H
 #define VS_TOOLS_MOUNT_STATE_H
 
-#include "fs/fuse/journal.h"
-#include "fs/state/ledger.h"
+#include "fs/fuse/inflight.h"
+#include "fs/state/handle_table.h"
 
 #include <stdio.h>
 
 /* The last worker has ended after mount_suspend.  False: see errno. */
-bool VS_MUST_USE mount_state_write(const struct journal *j, const struct ledger *l, FILE *to);
+bool VS_MUST_USE mount_state_write(const struct inflight *j, const struct handle_table *l,
+				   FILE *to);
 /* *j and *l are all zeros.  False: the list is incomplete, or has what this build cannot use. */
-bool VS_MUST_USE mount_state_read(FILE *from, struct journal *j, struct ledger *l);
+bool VS_MUST_USE mount_state_read(FILE *from, struct inflight *j, struct handle_table *l);
 
 #endif

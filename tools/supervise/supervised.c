@@ -49,8 +49,8 @@ void supervised_begin(struct supervision *memory, int socket)
 {
 	shared = memory;
 	to_supervisor = socket;
-	ledger_open(&shared->ledger);
-	redo_open(shared->ledger.block);
+	handle_table_open(&shared->handles);
+	redo_open(shared->handles.block);
 }
 
 /* Looks after the mount while this worker waits for its cluster. */
@@ -70,7 +70,7 @@ static uint32_t stand_in_step(void *unused, bool timed_out)
 	}
 	if (poll(&(struct pollfd){.fd = SUPERVISION_FD_DEVICE}, 1, 0) > 0)
 		_exit(EXIT_FAILURE); /* it was unmounted */
-	journal_refuse(POLL_MS);
+	inflight_refuse(POLL_MS);
 	return 0;
 }
 
@@ -125,7 +125,7 @@ static _Noreturn void write_list(struct supervision *memory)
 	FILE *f = has_own_layout(memory) ? fdopen(SUPERVISION_FD_LIST, "w") : NULL;
 
 	if (!f || fseek(f, 0, SEEK_SET) || ftruncate(SUPERVISION_FD_LIST, 0) ||
-	    !mount_state_write(&memory->journal, &memory->ledger, f))
+	    !mount_state_write(&memory->inflight, &memory->handles, f))
 		_exit(EXIT_FAILURE);
 	shared = memory;
 	to_supervisor = SUPERVISION_FD_SOCKET;
@@ -141,7 +141,7 @@ static bool read_list(struct supervision *memory)
 	memory->version = 0;
 	if (ftruncate(SUPERVISION_FD_MEMORY, SUPERVISION_HEAD_BYTES) ||
 	    ftruncate(SUPERVISION_FD_MEMORY, sizeof *memory) ||
-	    !mount_state_read(list, &memory->journal, &memory->ledger))
+	    !mount_state_read(list, &memory->inflight, &memory->handles))
 		return false;
 	memory->version = own_stamp();
 	return true;
@@ -176,7 +176,7 @@ bool supervised_attach(void)
 	if (!has_own_layout(memory) && !read_list(memory))
 		return false;
 	if (strstr(order, SUPERVISION_KILLED))
-		journal_reset_repeats(&memory->journal);
+		inflight_reset_repeats(&memory->inflight);
 	unsetenv(SUPERVISION_VARIABLE);
 	if (memory->crashes != memory->crashes_before)
 		memory->options.proposed = 0;
@@ -198,9 +198,9 @@ bool supervised_succeed(struct config *config)
 	vs_assert(resumes);
 	for (int fd = SUPERVISION_FD_DEVICE; fd <= SUPERVISION_FD_SOCKET; fd++)
 		(void)fcntl(fd, F_SETFD, FD_CLOEXEC);
-	(void)fcntl(SUPERVISION_FD_DEVICE, F_SETFL, 0); /* see journal_refuse */
+	(void)fcntl(SUPERVISION_FD_DEVICE, F_SETFL, 0); /* see inflight_refuse */
 	(void)prctl(PR_SET_NAME, "veristore");          /* fexecve names it after a descriptor */
-	journal_open(&shared->journal, SUPERVISION_FD_DEVICE);
+	inflight_open(&shared->inflight, SUPERVISION_FD_DEVICE);
 	config->mount_flags = shared->mount_flags;
 	config->read_only = config->mount_flags & MS_RDONLY;
 	/* This worker could not recall what the last one has let the kernel cache (grant.h). */
@@ -262,7 +262,7 @@ void supervised_serve(int device)
 
 	if (!shared)
 		return;
-	message.minor = minor(shared->journal.device);
+	message.minor = minor(shared->inflight.device);
 	fds[1] = open("/proc/self/exe", O_PATH | O_CLOEXEC);
 	c->cmsg_level = SOL_SOCKET;
 	c->cmsg_type = SCM_RIGHTS;

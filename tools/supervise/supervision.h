@@ -21,15 +21,15 @@
 
 #include "consensus/client/client.h"
 #include "consensus/service/history.h"
-#include "fs/fuse/journal.h"
-#include "fs/state/ledger.h"
+#include "fs/fuse/inflight.h"
+#include "fs/state/handle_table.h"
 #include "tools/config/config.h"
 
 #include <stddef.h>
 
 #define SUPERVISION_VARIABLE "VERISTORE_WORKER"
 #define SUPERVISION_PROGRAM "VERISTORE_PROGRAM" /* in every worker: what a restart executes */
-#define SUPERVISION_VERSION (6u << 16 | LEDGER_VERSION << 8 | JOURNAL_VERSION)
+#define SUPERVISION_VERSION (6u << 16 | HANDLE_TABLE_VERSION << 8 | INFLIGHT_VERSION)
 
 enum {
 	SUPERVISION_FD_DEVICE = 3,
@@ -84,11 +84,11 @@ struct supervision {
 	struct client_memory client; /* a worker that fails to take over uses up numbers in it */
 
 	/* The head ends here. */
-	struct journal journal;
-	struct ledger ledger;
+	struct inflight inflight;
+	struct handle_table handles;
 };
 
-#define SUPERVISION_HEAD_BYTES offsetof(struct supervision, journal)
+#define SUPERVISION_HEAD_BYTES offsetof(struct supervision, inflight)
 _Static_assert(offsetof(struct supervision, session) == 12336 &&
 		       offsetof(struct supervision, history) == 28776 &&
 		       offsetof(struct supervision, client) == 28856 &&

@@ -1,5 +1,5 @@
 #!/bin/bash
-# A mount is reloaded into a build whose ledger and journal have other fields (veristore-next in the Makefile).
+# A mount is reloaded into a build whose handle table and in-flight table have other fields (veristore-next in the Makefile).
 . "$(dirname "$0")/../lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"
 . "$SRC/tests/mount/lib_client.sh"

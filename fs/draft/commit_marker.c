@@ -1,15 +1,15 @@
-/* receipt: the keys that show whether a step has happened. */
+/* commit_marker: the keys that show whether a step has happened. */
 #include "fs/draft/step.h"
 #include "fs/record/hold.h"
 
-#define RECEIPTS 128u /* more than the threads that store drafts at one time */
+#define MARKERS 128u /* more than the threads that store drafts at one time */
 #define TAKEN (UINT64_C(1) << 63)
 
-/* Content ids, or 0.  Like the ledger, they belong to the process. */
-static _Atomic uint64_t ids[RECEIPTS];
-static uint64_t expiries[RECEIPTS]; /* replica_expiries before each key was put; for its taker */
+/* Content ids, or 0.  Like the handle table, they belong to the process. */
+static _Atomic uint64_t ids[MARKERS];
+static uint64_t expiries[MARKERS]; /* replica_expiries before each key was put; for its taker */
 
-/* Give taken slot n a new key, which is the receipt of no step.  0: that has failed. */
+/* Give taken slot n a new key, which is the commit marker of no step.  0: that has failed. */
 static uint64_t add_key(struct fs *fs, size_t n, uint64_t file)
 {
 	struct update u;
@@ -25,11 +25,11 @@ static uint64_t add_key(struct fs *fs, size_t n, uint64_t file)
 	return err ? 0 : id;
 }
 
-uint64_t receipt_take(struct fs *fs, uint64_t file)
+uint64_t commit_marker_take(struct fs *fs, uint64_t file)
 {
 	const uint64_t now = replica_expiries(fs->replica);
 
-	for (size_t n = 0; n < RECEIPTS; n++) {
+	for (size_t n = 0; n < MARKERS; n++) {
 		uint64_t id = atomic_fetch_or(&ids[n], TAKEN);
 
 		if (id & TAKEN)
@@ -45,13 +45,13 @@ uint64_t receipt_take(struct fs *fs, uint64_t file)
 
 static _Atomic uint64_t *find(uint64_t id)
 {
-	for (_Atomic uint64_t *at = ids; id && at < ids + RECEIPTS; at++)
+	for (_Atomic uint64_t *at = ids; id && at < ids + MARKERS; at++)
 		if ((*at & ~TAKEN) == id)
 			return at;
 	return NULL;
 }
 
-void receipt_give(uint64_t id, bool may_arrive)
+void commit_marker_give(uint64_t id, bool may_arrive)
 {
 	_Atomic uint64_t *at = find(id);
 
@@ -59,13 +59,13 @@ void receipt_give(uint64_t id, bool may_arrive)
 	*at = may_arrive ? 0 : id;
 }
 
-bool receipt_is_in_use(uint64_t id)
+bool commit_marker_is_in_use(uint64_t id)
 {
 	return find(id);
 }
 
-enum vs_err receipt_find(struct fs *fs, uint64_t id, uint64_t file, uint64_t change,
-			 bool *has_happened)
+enum vs_err commit_marker_find(struct fs *fs, uint64_t id, uint64_t file, uint64_t change,
+			       bool *has_happened)
 {
 	uint8_t v[KEY_HOLD_LEN] = {0};
 	struct key k;
