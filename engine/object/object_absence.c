@@ -335,13 +335,13 @@ static enum vs_err VS_MUST_USE read_place(struct step *s, struct place *p)
 
 static enum vs_err suspend_pending(struct step *s)
 {
-	struct object_aside saved;
+	struct object_saved saved;
 	struct place p;
 	enum vs_err err = read_file(s);
 
 	if (err || !s->file.session || object_is_abandoned(&s->file))
 		return err == VS_ERR_NOENT ? VS_OK : err;
-	err = object_aside_get(s->ks, s->session, s->id, &saved);
+	err = object_saved_get(s->ks, s->session, s->id, &saved);
 	if (!err)
 		err = object_txn_lend_version(s->ks, &s->txn, s->session, s->id, &s->file);
 	if (!err || err == VS_ERR_NOENT)
@@ -371,8 +371,8 @@ static enum vs_err VS_MUST_USE check_directory(struct step *s, uint64_t id)
 /* Let readers see the saved version of s->file again.  VS_ERR_LOST: it has gone. */
 static enum vs_err VS_MUST_USE restore_version(struct step *s)
 {
-	struct object_aside saved;
-	enum vs_err err = object_aside_get(s->ks, s->session, s->id, &saved);
+	struct object_saved saved;
+	enum vs_err err = object_saved_get(s->ks, s->session, s->id, &saved);
 
 	if (err)
 		return err == VS_ERR_NOENT ? VS_OK : err;
@@ -382,7 +382,7 @@ static enum vs_err VS_MUST_USE restore_version(struct step *s)
 	if (err)
 		return err;
 	s->emptied_dir = saved.moved.dir;
-	if (saved.kind == ASIDE_NEXT)
+	if (saved.kind == SAVED_NEXT)
 		s->file.saver = s->session;
 	return VS_OK;
 }
@@ -422,11 +422,11 @@ static enum vs_err return_pending(struct step *s)
 
 static enum vs_err suspend_version(struct step *s)
 {
-	struct object_aside saved;
-	enum vs_err err = object_aside_get(s->ks, s->session, s->id, &saved);
+	struct object_saved saved;
+	enum vs_err err = object_saved_get(s->ks, s->session, s->id, &saved);
 
 	/* The writer does not need the version that it has replaced. */
-	if (!err && saved.kind == ASIDE_PREVIOUS)
+	if (!err && saved.kind == SAVED_PREVIOUS)
 		return object_txn_sweep(s->ks, &s->txn, &s->pair.key);
 	if (!err)
 		err = read_file(s);
@@ -443,19 +443,19 @@ static enum vs_err suspend_version(struct step *s)
 
 static enum vs_err return_version(struct step *s)
 {
-	struct object_aside saved;
+	struct object_saved saved;
 	struct key owner;
-	enum vs_err err = object_aside_get(s->ks, s->session, s->id, &saved);
+	enum vs_err err = object_saved_get(s->ks, s->session, s->id, &saved);
 
-	if (err || saved.kind == ASIDE_PREVIOUS)
+	if (err || saved.kind == SAVED_PREVIOUS)
 		return err == VS_ERR_NOENT ? VS_OK : err;
 	err = read_file(s);
 	if (!err &&
-	    (s->file.saver == s->session || (saved.kind == ASIDE_PENDING && !saved.moved.object)))
+	    (s->file.saver == s->session || (saved.kind == SAVED_PENDING && !saved.moved.object)))
 		return VS_OK;
 	key_u64_u64(&owner, KEY_LOCK_HOLDER, s->session, s->id | OBJECT_OWNER_BIT);
 	if (!err)
-		err = s->file.session || saved.kind == ASIDE_PENDING
+		err = s->file.session || saved.kind == SAVED_PENDING
 			      ? VS_ERR_LOST
 			      : keyspace_get(s->ks, &owner, (uint8_t[1]){0}, 0, &(size_t){0});
 	if (!err)

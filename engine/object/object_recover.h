@@ -1,13 +1,13 @@
 /*
- * object_recover: versions of open files that a session keeps aside, and the directory
- * /.recovered, where they go when the session ends before the file is closed.
+ * object_recover: the saved versions of a session's open files, and the directory /.recovered,
+ * where they go when the session ends before the file is closed.
  *
  *   'V' session64 id64 -> {u8 kind, u64 file, u64 dir, u64 content, u64 size, i64 mtime}
  *
  * While the session is absent (object_absence.h), its version is *lent* to /.recovered, and the
  * value goes on with {u64 object, u64 dir, u64 change} of the entry there.
  *
- * id is the file, or for ASIDE_PREVIOUS the nameless object that holds the old version.
+ * id is the file, or for SAVED_PREVIOUS the nameless object that holds the old version.
  *
  * /.recovered is object OBJECT_RECOVERED_ROOT.  No entry names it, and it is created by the
  * first recovery.  It holds one directory per time of recovery, which stands for the root.
@@ -29,37 +29,37 @@
 
 #include "engine/object/object.h"
 
-enum aside_kind {
-	ASIDE_PENDING = 1, /* the data is in the record of a pending file */
-	ASIDE_NEXT,        /* an unfinished replacement, in a content listed under 'N' */
-	ASIDE_PREVIOUS,    /* the version before a truncation whose handle is still open */
+enum saved_kind {
+	SAVED_PENDING = 1, /* the data is in the record of a pending file */
+	SAVED_NEXT,        /* an unfinished replacement, in a content listed under 'N' */
+	SAVED_PREVIOUS,    /* the version before a truncation whose handle is still open */
 };
 
 /* The file in /.recovered that has a lent version, as it was created. */
-struct aside_place {
+struct saved_place {
 	uint64_t object; /* 0: the version is not lent */
 	uint64_t dir, change;
 };
 
-struct object_aside {
-	enum aside_kind kind;
+struct object_saved {
+	enum saved_kind kind;
 	uint64_t file;
 	uint64_t dir;           /* where the search for the file's name begins; 0: unknown */
-	uint64_t content, size; /* ASIDE_NEXT, as is the time */
+	uint64_t content, size; /* SAVED_NEXT, as is the time */
 	int64_t mtime_ns;
-	struct aside_place moved;
+	struct saved_place moved;
 };
 
 /* VS_ERR_CORRUPT_VALUE. */
-enum vs_err VS_MUST_USE object_aside_decode(struct bytes value, struct object_aside *out);
+enum vs_err VS_MUST_USE object_saved_decode(struct bytes value, struct object_saved *out);
 /* VS_ERR_NOENT. */
-enum vs_err VS_MUST_USE object_aside_get(struct keyspace *ks, uint64_t session, uint64_t id,
-					 struct object_aside *out);
+enum vs_err VS_MUST_USE object_saved_get(struct keyspace *ks, uint64_t session, uint64_t id,
+					 struct object_saved *out);
 /* Add the put of the key to t, or with a NULL its removal. */
-void object_txn_aside(struct txn *t, uint64_t session, uint64_t id, const struct object_aside *a);
+void object_txn_saved(struct txn *t, uint64_t session, uint64_t id, const struct object_saved *a);
 /* Change record o to show the unfinished version.  VS_ERR_NOENT: its content is gone. */
-enum vs_err VS_MUST_USE object_aside_view(struct keyspace *ks, uint64_t session,
-					  const struct object_aside *a, struct object *o);
+enum vs_err VS_MUST_USE object_saved_view(struct keyspace *ks, uint64_t session,
+					  const struct object_saved *a, struct object *o);
 
 /*
  * Add the removal of a 'V' key to t, and with `keep` the move of its version to /.recovered.
@@ -79,17 +79,17 @@ enum vs_err VS_MUST_USE object_txn_lend_version(struct keyspace *ks, struct txn 
  * added: the entry was changed, moved or removed.
  */
 enum vs_err VS_MUST_USE object_txn_take_version_back(struct keyspace *ks, struct txn *t,
-						     uint64_t session, struct object_aside a,
+						     uint64_t session, struct object_saved a,
 						     struct object *file, struct object_raw *raw);
 /* Afterwards, remove dir and those above it as far as they are empty.  is_visible: txn.visible. */
 void object_remove_empty_recovered_dirs(struct keyspace *ks, uint64_t dir, bool is_visible);
 
 /* Add a file to /.recovered: a copy of the record that `saved` hides, with its own content. */
 enum vs_err VS_MUST_USE object_txn_recover_copy(struct keyspace *ks, struct txn *t,
-						const struct object_aside *saved,
+						const struct object_saved *saved,
 						const struct object *copy);
 
-/* A path of the file for messages, cut to cap, or its inode number.  dir: as in object_aside. */
+/* A path of the file for messages, cut to cap, or its inode number.  dir: as in object_saved. */
 void object_describe_file(struct keyspace *ks, uint64_t file, uint64_t dir, char *text, size_t cap);
 
 #define OBJECT_TIME_NAME_MAX 32u /* bytes of the name of an entry of /.recovered, with the NUL */

@@ -8,28 +8,28 @@
 
 /* VS_ERR_NOENT: readers see no saved version of the file. */
 static enum vs_err VS_MUST_USE find_saved(struct keyspace *ks, uint64_t id, const struct object *o,
-					  uint64_t *session, struct object_aside *saved)
+					  uint64_t *session, struct object_saved *saved)
 {
 	enum vs_err err;
 
 	if (!S_ISREG(o->mode) || object_is_abandoned(o))
 		return VS_ERR_NOENT;
 	*session = o->saver > OBJECT_UNSAVED ? o->saver : o->session;
-	err = *session ? object_aside_get(ks, *session, id, saved) : VS_ERR_NOENT;
+	err = *session ? object_saved_get(ks, *session, id, saved) : VS_ERR_NOENT;
 	return !err && saved->moved.object ? VS_ERR_NOENT : err;
 }
 
 static enum vs_err VS_MUST_USE show(struct keyspace *ks, uint64_t session,
-				    const struct object_aside *saved, struct object *o)
+				    const struct object_saved *saved, struct object *o)
 {
 	const enum vs_err err =
-		saved->kind == ASIDE_NEXT ? object_aside_view(ks, session, saved, o) : VS_OK;
+		saved->kind == SAVED_NEXT ? object_saved_view(ks, session, saved, o) : VS_OK;
 
 	if (err)
 		return err;
 	o->flags &= ~(OBJECT_SUSPENDED | OBJECT_EXCLUSIVE | OBJECT_UNFILLED);
 	o->session = o->saver = 0;
-	if (saved->kind == ASIDE_NEXT) {
+	if (saved->kind == SAVED_NEXT) {
 		o->ctime_ns = o->ctime_ns > o->mtime_ns ? o->ctime_ns : o->mtime_ns;
 		object_set_date(o, o->ctime_ns);
 	}
@@ -38,7 +38,7 @@ static enum vs_err VS_MUST_USE show(struct keyspace *ks, uint64_t session,
 
 enum vs_err object_show_saved(struct keyspace *ks, uint64_t id, struct object *o)
 {
-	struct object_aside saved;
+	struct object_saved saved;
 	uint64_t session = 0;
 	enum vs_err err = find_saved(ks, id, o, &session, &saved);
 
@@ -84,7 +84,7 @@ static enum vs_err VS_MUST_USE clip(struct keyspace *ks, uint64_t content, uint6
 
 static enum vs_err VS_MUST_USE txn_switch_content(struct keyspace *ks, struct txn *t,
 						  uint64_t session,
-						  const struct object_aside *saved,
+						  const struct object_saved *saved,
 						  const struct object *old, struct object *o)
 {
 	struct key k;
@@ -106,7 +106,7 @@ static enum vs_err VS_MUST_USE txn_switch_content(struct keyspace *ks, struct tx
 static enum vs_err VS_MUST_USE txn_commit(struct keyspace *ks, struct txn *t, uint64_t holder,
 					  uint64_t id)
 {
-	struct object_aside saved;
+	struct object_saved saved;
 	struct object_raw raw;
 	struct object old, o;
 	uint64_t session = 0;
@@ -119,13 +119,13 @@ static enum vs_err VS_MUST_USE txn_commit(struct keyspace *ks, struct txn *t, ui
 		return err ? err : VS_ERR_NOENT;
 	o = old;
 	err = show(ks, session, &saved, &o);
-	if (!err && saved.kind == ASIDE_NEXT)
+	if (!err && saved.kind == SAVED_NEXT)
 		err = txn_switch_content(ks, t, session, &saved, &old, &o);
 	if (err)
 		return err;
 	key_u64_u64(&k, KEY_PENDING, old.session, id);
 	txn_del(t, &k);
-	object_txn_aside(t, session, id, NULL);
+	object_txn_saved(t, session, id, NULL);
 	object_count_change(&o, &raw);
 	object_txn_put(t, id, &o, &raw);
 	return VS_OK;
@@ -151,10 +151,10 @@ static enum vs_err commit_version(void *ks, struct bytes key, struct bytes value
 
 	txn_init(&t);
 	/* The sweep of the session recovers a previous version, as after a crash. */
-	if (!value.len || *(const uint8_t *)value.p != ASIDE_PREVIOUS)
+	if (!value.len || *(const uint8_t *)value.p != SAVED_PREVIOUS)
 		err = txn_commit(ks, &t, session, id);
 	else if (!has_all_data(ks, id))
-		object_txn_aside(&t, session, id, NULL);
+		object_txn_saved(&t, session, id, NULL);
 	err = propose(ks, &t, err);
 	/* Its volume is being deleted, or a confined client has left keys that do not fit. */
 	if ((err == VS_ERR_STALE || err == VS_ERR_COND || err == VS_ERR_TOOBIG) &&

@@ -61,14 +61,14 @@ static bool see_object(void *arg, struct bytes key, struct bytes value)
 static enum vs_err see_saved_version(void *arg, struct bytes key, struct bytes value)
 {
 	struct gaps *g = arg;
-	struct object_aside a;
+	struct object_saved a;
 	enum vs_err err;
 
 	(void)value;
 	if (key.len != 17)
 		return VS_OK;
-	err = object_aside_get(g->keys, key_id(key), get_be64((const uint8_t *)key.p + 9), &a);
-	if (!err && a.kind == ASIDE_NEXT && a.content)
+	err = object_saved_get(g->keys, key_id(key), get_be64((const uint8_t *)key.p + 9), &a);
+	if (!err && a.kind == SAVED_NEXT && a.content)
 		(void)add_content(g, (struct content){a.content, a.file, a.size, UINT64_MAX, 0});
 	return err && err != VS_ERR_CORRUPT_VALUE ? err : g->err;
 }

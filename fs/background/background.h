@@ -29,7 +29,7 @@ struct background {
 bool committer_tick(struct fs *fs, bool commits);
 /* Save or commit the files that other nodes have asked for (callback.h).  True: some are left. */
 bool committer_serve_recalls(struct fs *fs);
-/* Save the unfinished versions that are due (aside.h), or all at the end.  False: as above. */
+/* Save the unfinished versions that are due (saved.h), or all at the end.  False: as above. */
 bool save_run(struct fs *fs);
 /*
  * Store all that a reader on this mount sees: commit what is written in place, also through

@@ -14,8 +14,8 @@
 #include "fs/coherence/orphan.h"
 #include "fs/coherence/reference.h"
 #include "fs/draft/step.h"
-#include "fs/record/aside.h"
 #include "fs/record/owner.h"
+#include "fs/record/saved.h"
 
 #define SWEEP_MS 1000u
 #define LOCKED_FILES_PER_PASS 64u
@@ -29,13 +29,13 @@ struct batch {
 };
 
 /* A saved version whose draft was given up is recovered; a previous version is dropped. */
-static enum vs_err VS_MUST_USE sweep_aside(struct fs *fs, const struct key *k)
+static enum vs_err VS_MUST_USE sweep_saved(struct fs *fs, const struct key *k)
 {
 	uint64_t id = get_be64(k->b + 9);
 	const struct vfs_handle *h;
-	struct object_aside a;
+	struct object_saved a;
 	struct inode *i;
-	enum vs_err err = object_aside_get(fs->keys, fs->session, id, &a);
+	enum vs_err err = object_saved_get(fs->keys, fs->session, id, &a);
 
 	if (!err)
 		err = inode_take(&fs->table, a.file, &i);
@@ -43,23 +43,23 @@ static enum vs_err VS_MUST_USE sweep_aside(struct fs *fs, const struct key *k)
 		return err == VS_ERR_NOENT ? VS_OK : err;
 	for (h = i->handles; h && h->previous != id;)
 		h = h->next;
-	if (a.kind == ASIDE_PREVIOUS && !h)
-		err = aside_drop_previous(fs, id);
-	else if (a.kind != ASIDE_PREVIOUS && !i->aside)
+	if (a.kind == SAVED_PREVIOUS && !h)
+		err = saved_drop_previous(fs, id);
+	else if (a.kind != SAVED_PREVIOUS && !i->has_saved)
 		err = object_sweep_key(fs->keys, k, NULL);
 	inode_give(&fs->table, i);
 	return err;
 }
 
 /* Whether a 'V' key may still refer to the object or content id of the file. */
-static bool is_aside(struct fs *fs, uint64_t file, uint64_t id)
+static bool is_saved_version(struct fs *fs, uint64_t file, uint64_t id)
 {
-	struct object_aside a;
-	enum vs_err err = object_aside_get(fs->keys, fs->session, id, &a);
+	struct object_saved a;
+	enum vs_err err = object_saved_get(fs->keys, fs->session, id, &a);
 
 	if (err != VS_ERR_NOENT)
 		return true;
-	err = object_aside_get(fs->keys, fs->session, file, &a);
+	err = object_saved_get(fs->keys, fs->session, file, &a);
 	return err ? err != VS_ERR_NOENT : a.content == id;
 }
 
@@ -104,7 +104,7 @@ static enum vs_err VS_MUST_USE sweep_key(struct fs *fs, const struct key *k, str
 	    (k->b[0] == KEY_PENDING_CONTENT && commit_marker_is_in_use(id)))
 		return VS_OK;
 	if (k->b[0] == KEY_RECOVERED)
-		return sweep_aside(fs, k);
+		return sweep_saved(fs, k);
 	if (k->b[0] == KEY_UNLINKED || k->b[0] == KEY_PENDING_CONTENT) {
 		uint8_t v[KEY_HOLD_LEN] = {0};
 		int64_t left;
@@ -139,8 +139,8 @@ static enum vs_err VS_MUST_USE sweep_key(struct fs *fs, const struct key *k, str
 		if (file != id)
 			return add_to_batch(fs, b, i);
 		err = lock_sweep(fs, i);
-	} else if (!orphan_is_needed(i, id) && !is_aside(fs, file, id) &&
-		   !aside_keeps_copy(fs, file, id) &&
+	} else if (!orphan_is_needed(i, id) && !is_saved_version(fs, file, id) &&
+		   !saved_keeps_copy(fs, file, id) &&
 		   !(k->b[0] == KEY_UNLINKED && reference_exists(fs, id))) {
 		if (k->b[0] == KEY_UNLINKED && locked == id)
 			return add_to_batch(fs, b, i);

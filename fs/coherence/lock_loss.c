@@ -1,8 +1,8 @@
 #include "fs/coherence/lock_loss.h"
 #include "fs/coherence/lock_int.h"
-#include "fs/record/aside.h"
 #include "fs/record/delegation.h"
 #include "fs/record/hold.h"
+#include "fs/record/saved.h"
 
 #include <stdio.h>
 
@@ -45,7 +45,7 @@ static enum vs_err VS_MUST_USE reclaim_file(struct fs *fs, uint64_t id, uint64_t
 	if (err && err != VS_ERR_NOENT)
 		return err;
 	if (err)
-		object_describe_file(fs->keys, id, aside_of(fs, ASIDE_PENDING, id).dir, path,
+		object_describe_file(fs->keys, id, saved_of(fs, SAVED_PENDING, id).dir, path,
 				     sizeof path);
 	mutex_lock(&t->mutex);
 	for (struct holder *h = hash_find(&t->holders, id); h; h = hash_find_next(&h->link)) {

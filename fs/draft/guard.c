@@ -212,7 +212,7 @@ void guard_give_up(struct fs *fs, struct inode *i, enum vs_err err)
 		for (struct vfs_handle *h = i->handles; h; h = h->next)
 			loss_move(h, LOSS_INCOMPLETE);
 		name_settle(&fs->table, i);
-		i->aside = false;
+		i->has_saved = false;
 	}
 	if (d) {
 		for (struct vfs_handle *h = i->handles; h; h = h->next)

@@ -8,8 +8,8 @@
  */
 #include "engine/object/object_versions.h"
 #include "fs/ops/ops.h"
-#include "fs/record/aside.h"
 #include "fs/record/atime.h"
+#include "fs/record/saved.h"
 #include "fs/record/traversal.h"
 
 struct listing {
@@ -47,7 +47,7 @@ static enum vs_err list_entry(void *arg, struct bytes key, struct bytes value)
 		return err ? err : VS_ERR_END;
 	if (l->end && e.cookie >= l->end->unused_from && e.cookie < l->end->unused_to)
 		return VS_OK;
-	aside_note_dir(l->fs, e.object, l->dir);
+	saved_note_dir(l->fs, e.object, l->dir);
 	traversal_note_entry(l->fs, l->dir, &e);
 	d.id = e.object;
 	d.off = e.cookie;

@@ -2,9 +2,9 @@
 #include "engine/object/object_removed.h"
 #include "engine/object/object_versions.h"
 #include "fs/ops/ops.h"
-#include "fs/record/aside.h"
 #include "fs/record/atime.h"
 #include "fs/record/hold.h"
+#include "fs/record/saved.h"
 #include "fs/record/space.h"
 
 void dir_supersede(struct vfs_condition condition, struct object *o)
@@ -34,7 +34,7 @@ enum vs_err dir_txn_drop_name(struct fs *fs, struct txn *t, uint64_t dir, struct
 	if (!err && (o->flags & OBJECT_SUPERSEDED))
 		err = guard_txn_unmapped(fs, t, i);
 	if (!err && o->nlink == 1)
-		err = aside_txn_recover_committed(fs, t, i->id, dir, o);
+		err = saved_txn_recover_committed(fs, t, i->id, dir, o);
 	if (err)
 		return err;
 	t->use_reserve = true;
@@ -92,7 +92,7 @@ void dir_delete(struct fs *fs, struct inode *i)
 {
 	struct object o = {0};
 
-	(void)!aside_end(fs, i, false);
+	(void)!saved_end(fs, i, false);
 	if (!i->ghost && !record_get(fs, i->id, NULL, &o))
 		(void)hold_release(fs, KEY_UNLINKED, i->id);
 	name_move(&fs->table, i, NAME_LINKED);

@@ -1,9 +1,9 @@
 /* committed_copy: copies a committed version to /.recovered.  The copy shares its chunks. */
 #include "engine/store/volume_record.h"
-#include "fs/record/aside.h"
 #include "fs/record/hold.h"
 #include "fs/record/owner.h"
 #include "fs/record/record_int.h"
+#include "fs/record/saved.h"
 
 #define BATCH_EXTENTS 256u
 #define KEEP_MS 5000u /* for the next attempt of the transaction that names the copy */
@@ -96,26 +96,26 @@ static enum vs_err VS_MUST_USE find_or_copy(struct fs *fs, struct copy *c)
 	return VS_OK;
 }
 
-bool aside_keeps_copy(struct fs *fs, uint64_t file, uint64_t content)
+bool saved_keeps_copy(struct fs *fs, uint64_t file, uint64_t content)
 {
 	const struct kept_copy *kept = slot_of(fs, file);
 
 	return kept->content == content && fs_now_ms(fs) < kept->until_ms;
 }
 
-enum vs_err aside_txn_recover_committed(struct fs *fs, struct txn *t, uint64_t id, uint64_t dir,
+enum vs_err saved_txn_recover_committed(struct fs *fs, struct txn *t, uint64_t id, uint64_t dir,
 					const struct object *o)
 {
 	struct copy c = {.file = id, .from = o->content};
-	struct object_aside saved;
+	struct object_saved saved;
 	struct object record;
 	enum vs_err err;
 
 	if (!S_ISREG(o->mode) || o->saver <= OBJECT_UNSAVED || o->saver == fs->session ||
 	    !o->size || !o->nlink)
 		return VS_OK;
-	err = object_aside_get(fs->keys, o->saver, id, &saved);
-	if (err || saved.kind != ASIDE_NEXT)
+	err = object_saved_get(fs->keys, o->saver, id, &saved);
+	if (err || saved.kind != SAVED_NEXT)
 		return err == VS_ERR_NOENT ? VS_OK : err;
 	c.version = version_of(o);
 	err = find_or_copy(fs, &c);

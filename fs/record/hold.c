@@ -92,14 +92,14 @@ static enum vs_err VS_MUST_USE show_saved(struct fs *fs, uint64_t id, struct obj
 {
 	while (S_ISREG(o->mode) && o->saver > OBJECT_UNSAVED) {
 		uint64_t change = o->change;
-		struct object_aside a;
-		enum vs_err err = object_aside_get(fs->keys, o->saver, id, &a);
+		struct object_saved a;
+		enum vs_err err = object_saved_get(fs->keys, o->saver, id, &a);
 
 		if (!err && !a.size &&
 		    !o->size) /* the same content, so the record has the latest time */
 			a.mtime_ns = o->mtime_ns;
-		if (!err && a.kind == ASIDE_NEXT)
-			err = object_aside_view(fs->keys, o->saver, &a, o);
+		if (!err && a.kind == SAVED_NEXT)
+			err = object_saved_view(fs->keys, o->saver, &a, o);
 		if (err != VS_ERR_NOENT)
 			return err;
 		/* It was committed or given up after the record was read. */

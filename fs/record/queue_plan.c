@@ -60,7 +60,7 @@ static bool suits_queue(const struct fs *fs, const struct txn *t, const struct t
 	case KEY_PENDING_CONTENT:
 		return key_id(it->key) == fs->session && it->kind == TXN_PUT;
 	case KEY_RECOVERED: /* an absence may lend any other version, and take it back */
-		return it->kind == TXN_PUT ? *(const uint8_t *)it->value.p == ASIDE_PREVIOUS
+		return it->kind == TXN_PUT ? *(const uint8_t *)it->value.p == SAVED_PREVIOUS
 					   : it->kind == TXN_DEL && t->lazy;
 	case KEY_PENDING:
 	case KEY_UNLINKED:

@@ -2,9 +2,9 @@
 #include "engine/object/object_date.h"
 #include "engine/object/object_lifetime.h"
 #include "engine/object/object_session.h"
-#include "fs/record/aside.h"
 #include "fs/record/hold.h"
 #include "fs/record/record_int.h"
+#include "fs/record/saved.h"
 #include "fs/record/space.h"
 
 #include <stdio.h>
@@ -341,16 +341,16 @@ void recovered_expire(struct fs *fs)
 
 bool recovered_drop_previous(struct fs *fs, uint64_t volume)
 {
-	struct object_aside a;
+	struct object_saved a;
 	struct key prefix, k;
 
 	key_u64(&prefix, KEY_RECOVERED, fs->session);
 	for (k = prefix; !object_first_key(fs->keys, &prefix, &k); key_advance(&k)) {
 		uint64_t id = get_be64(k.b + 9), owner;
 
-		if (!object_aside_get(fs->keys, fs->session, id, &a) && a.kind == ASIDE_PREVIOUS &&
+		if (!object_saved_get(fs->keys, fs->session, id, &a) && a.kind == SAVED_PREVIOUS &&
 		    (!volume || (!volume_of(fs->keys, id, &owner) && owner == volume)))
-			return !aside_drop_previous(fs, id);
+			return !saved_drop_previous(fs, id);
 	}
 	return false;
 }

@@ -4,9 +4,9 @@
 #include "engine/object/object_removed.h"
 #include "engine/object/object_reserve.h"
 #include "fs/draft/compact.h"
-#include "fs/record/aside.h"
 #include "fs/record/quota.h"
 #include "fs/record/record_int.h"
+#include "fs/record/saved.h"
 
 #define MARGIN_BYTES (256u << 10) /* kept for the commits themselves */
 #define BUDGET_MAX (16u << 20)    /* written between two looks at the free space */

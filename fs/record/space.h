@@ -8,7 +8,7 @@
  *      or for a cluster to leave out a disk that others have filled.
  *   2. It takes steps of compaction, which frees dead bytes (fs/draft/compact.h).  That starts
  *      early, because a rewrite needs space before it gives some.
- *   3. It collects deleted data, and gives up the versions that truncating handles keep (aside.h).
+ *   3. It collects deleted data, and gives up the versions that truncating handles keep (saved.h).
  *   4. It waits for what is about to come back: removed files in their grace period, a deleted
  *      snapshot, and what a backup or transfer keeps.  What has outlasted one such wait is not
  *      waited for again.

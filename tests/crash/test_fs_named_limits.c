@@ -4,7 +4,7 @@
 #include "engine/repair/salvage.h"
 #include "engine/snapshot/snapshot_space.h"
 #include "engine/snapshot/snapshots.h"
-#include "fs/record/aside.h"
+#include "fs/record/saved.h"
 #include "fs/snapshot/restore.h"
 #include "tests/fixtures/records.h"
 #include "tests/unit/test_fs_util.h"

@@ -145,7 +145,7 @@ void sim_check_recovered(struct fs_sim *s)
 static bool count_previous(void *count, struct bytes key, struct bytes value)
 {
 	(void)key;
-	*(uint64_t *)count += *(const uint8_t *)value.p == ASIDE_PREVIOUS;
+	*(uint64_t *)count += *(const uint8_t *)value.p == SAVED_PREVIOUS;
 	return true;
 }
 

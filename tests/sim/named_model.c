@@ -3,7 +3,7 @@
 
 #include "engine/snapshot/snapshots.h"
 #include "fs/ops/vfs.h"
-#include "fs/record/aside.h"
+#include "fs/record/saved.h"
 #include "fs/snapshot/restore.h"
 #include "fs/snapshot/snapdir.h"
 

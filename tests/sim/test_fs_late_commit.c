@@ -117,7 +117,7 @@ static void the_times_of_a_new_file_are_shared(void **state)
 			assert_int_equal(mtime_on(&g, B), touch.mtime_ns);
 			pass_ms(700);
 		}
-		assert_true(h->inode->aside);
+		assert_true(h->inode->has_saved);
 		(void)set(&g, len ? A : B, a.id, touch);
 		assert_int_equal(mtime_on(&g, A), touch.mtime_ns);
 		assert_int_equal(end_write(&g, h).mtime_ns, touch.mtime_ns);

@@ -14,7 +14,7 @@
 #include "fs/draft/draft.h"
 #include "fs/draft/guard.h"
 #include "fs/ops/writeback.h"
-#include "fs/record/aside.h"
+#include "fs/record/saved.h"
 #include "fs/resume/resume.h"
 #include "tests/unit/test_fs_util.h"
 

@@ -76,7 +76,7 @@ static void test_an_unfinished_version_has_no_zeros_either(void **state)
 	enum { SESSION = 7 };
 	uint64_t id = 0;
 	struct env_mem *m = many_objects(1, &id);
-	const struct object_aside saved = {ASIDE_NEXT, id, .content = id,
+	const struct object_saved saved = {SAVED_NEXT, id, .content = id,
 					   .size = BLOCKS * (uint64_t)OBJECT_BLOCK};
 	struct store *s = open_on(m);
 	struct key lost;
@@ -87,7 +87,7 @@ static void test_an_unfinished_version_has_no_zeros_either(void **state)
 		write_blocks(s, id, n, 1);
 	txn_init(&t);
 	object_txn_put(&t, id, &(struct object){.mode = S_IFREG, .nlink = 1}, NULL);
-	object_txn_aside(&t, SESSION, id, &saved);
+	object_txn_saved(&t, SESSION, id, &saved);
 	assert_int_equal(store_propose(s, &t, &(struct txn_result){0}), VS_OK);
 	txn_fini(&t);
 	take_checkpoints(s);

@@ -59,14 +59,14 @@ static enum vs_err take_frame(void *loading, const struct frame *f)
 static enum vs_err note_overwritten(void *view, struct bytes key, struct bytes value)
 {
 	struct backup_view *v = view;
-	struct object_aside saved;
+	struct object_saved saved;
 	struct object_raw raw;
 	struct object o;
 
 	(void)value;
 	if (key.len != 17 ||
-	    object_aside_get(v->keys, key_id(key), get_be64(key_name(key).p), &saved) ||
-	    saved.kind == ASIDE_PENDING || saved.moved.object ||
+	    object_saved_get(v->keys, key_id(key), get_be64(key_name(key).p), &saved) ||
+	    saved.kind == SAVED_PENDING || saved.moved.object ||
 	    object_get(v->keys, get_be64(key_name(key).p), &raw, &o) || !o.size)
 		return VS_OK;
 	if (!array_reserve(v->overwritten, v->overwritten_cap, v->overwritten_count + 1))

@@ -1,28 +1,28 @@
-#include "fs/record/aside.h"
+#include "fs/record/saved.h"
 
 #include "fs/record/hold.h"
 #include "fs/record/record_int.h"
 
 /* A slot is only a hint, so files may share it. */
-void aside_note_dir(struct fs *fs, uint64_t id, uint64_t dir)
+void saved_note_dir(struct fs *fs, uint64_t id, uint64_t dir)
 {
 	atomic_store_explicit(&fs->records->dir_hint[id % DIR_HINTS], dir, memory_order_relaxed);
 }
 
-struct object_aside aside_of(struct fs *fs, enum aside_kind kind, uint64_t file)
+struct object_saved saved_of(struct fs *fs, enum saved_kind kind, uint64_t file)
 {
-	return (struct object_aside){.kind = kind,
+	return (struct object_saved){.kind = kind,
 				     .file = file,
 				     .dir = fs->records->dir_hint[file % DIR_HINTS]};
 }
 
-enum vs_err aside_end(struct fs *fs, struct inode *i, bool recover)
+enum vs_err saved_end(struct fs *fs, struct inode *i, bool recover)
 {
 	struct update u;
 	struct key k;
 	enum vs_err err;
 
-	if (!i->aside)
+	if (!i->has_saved)
 		return VS_OK;
 	update_begin(&u, fs, NULL, NULL);
 	do {
@@ -33,36 +33,36 @@ enum vs_err aside_end(struct fs *fs, struct inode *i, bool recover)
 	} while (update_again(&u, &err));
 	if (err && err != VS_ERR_NOENT)
 		return err;
-	i->aside = false;
+	i->has_saved = false;
 	return VS_OK;
 }
 
-enum vs_err aside_txn_touch(struct fs *fs, struct txn *t, const struct inode *i, int64_t mtime_ns)
+enum vs_err saved_txn_touch(struct fs *fs, struct txn *t, const struct inode *i, int64_t mtime_ns)
 {
-	struct object_aside a;
+	struct object_saved a;
 	const enum vs_err err =
-		i->aside ? object_aside_get(fs->keys, fs->session, i->id, &a) : VS_ERR_NOENT;
+		i->has_saved ? object_saved_get(fs->keys, fs->session, i->id, &a) : VS_ERR_NOENT;
 
 	if (err)
 		return err == VS_ERR_NOENT ? VS_OK : err;
 	a.mtime_ns = mtime_ns;
-	object_txn_aside(t, fs->session, i->id, &a);
+	object_txn_saved(t, fs->session, i->id, &a);
 	return VS_OK;
 }
 
-bool aside_txn_previous(struct fs *fs, struct txn *t, struct inode *i, const struct object *o)
+bool saved_txn_previous(struct fs *fs, struct txn *t, struct inode *i, const struct object *o)
 {
-	struct object_aside a = aside_of(fs, ASIDE_PREVIOUS, i->id);
+	struct object_saved a = saved_of(fs, SAVED_PREVIOUS, i->id);
 
 	if (!i->truncator || !fs->config.recovered_s || !o->size || !o->content || !o->nlink ||
 	    o->session)
 		return false;
 	i->truncator->previous = o->content;
-	object_txn_aside(t, fs->session, o->content, &a);
+	object_txn_saved(t, fs->session, o->content, &a);
 	return true;
 }
 
-enum vs_err aside_drop_previous(struct fs *fs, uint64_t version)
+enum vs_err saved_drop_previous(struct fs *fs, uint64_t version)
 {
 	struct update u;
 	struct key k;

@@ -1,5 +1,5 @@
 /*
- * aside: durable copies of what a crash would otherwise discard (object_recover.h).
+ * saved: durable copies of what a crash would otherwise discard (object_recover.h).
  *
  * The data of a pending or replacing file that stays open is saved every commit_ms, and other
  * nodes read that version from then on.  The version before a truncation is kept until the
@@ -7,27 +7,27 @@
  *
  * Thread rule: functions that take an inode or a handle need the inode lock.
  */
-#ifndef VS_FS_ASIDE_H
-#define VS_FS_ASIDE_H
+#ifndef VS_FS_SAVED_H
+#define VS_FS_SAVED_H
 
 #include "engine/object/object_recover.h"
 #include "fs/record/record.h"
 
 /* File id has a name in dir.  Records do not say that, and a recovery needs the path. */
-void aside_note_dir(struct fs *fs, uint64_t id, uint64_t dir);
+void saved_note_dir(struct fs *fs, uint64_t id, uint64_t dir);
 
 /* The description of a version of the file, with its directory if that is known. */
-struct object_aside aside_of(struct fs *fs, enum aside_kind kind, uint64_t file);
+struct object_saved saved_of(struct fs *fs, enum saved_kind kind, uint64_t file);
 /* The saved version is obsolete.  With `recover` it moves to /.recovered. */
-enum vs_err VS_MUST_USE aside_end(struct fs *fs, struct inode *i, bool recover);
+enum vs_err VS_MUST_USE saved_end(struct fs *fs, struct inode *i, bool recover);
 /* Give the saved version this mtime.  t must require that this session is its saver. */
-enum vs_err VS_MUST_USE aside_txn_touch(struct fs *fs, struct txn *t, const struct inode *i,
+enum vs_err VS_MUST_USE saved_txn_touch(struct fs *fs, struct txn *t, const struct inode *i,
 					int64_t mtime_ns);
 
 /* t replaces version o.  True: the truncating handle keeps it, and t notes that. */
-bool aside_txn_previous(struct fs *fs, struct txn *t, struct inode *i, const struct object *o);
+bool saved_txn_previous(struct fs *fs, struct txn *t, struct inode *i, const struct object *o);
 /* Stop keeping that version; needs no inode lock. */
-enum vs_err aside_drop_previous(struct fs *fs, uint64_t version);
+enum vs_err saved_drop_previous(struct fs *fs, uint64_t version);
 
 /* --- committed_copy.c --- */
 
@@ -37,10 +37,10 @@ enum vs_err aside_drop_previous(struct fs *fs, uint64_t version);
  * file does not change, because it may be open.  A disk that is too full gets no copy (P7).
  * dir: that of the file's name, or 0.  VS_ERR_COND: read the record again.
  */
-enum vs_err VS_MUST_USE aside_txn_recover_committed(struct fs *fs, struct txn *t, uint64_t id,
+enum vs_err VS_MUST_USE saved_txn_recover_committed(struct fs *fs, struct txn *t, uint64_t id,
 						    uint64_t dir, const struct object *o);
 /* Whether this content is such a copy, for which t may still be repeated. */
-bool aside_keeps_copy(struct fs *fs, uint64_t file, uint64_t content);
+bool saved_keeps_copy(struct fs *fs, uint64_t file, uint64_t content);
 
 /* --- recovered.c; these take no inode lock --- */
 
