@@ -24,11 +24,11 @@ static bool leaves_file_pending(const struct fs *fs, const struct txn *t)
 static enum plan_way way_of(const struct fs *fs, const struct txn *t, const struct vfs_call *c)
 {
 	if (!c || !c->of_program)
-		return t->lazy ? PLAN_MAY_QUEUE : PLAN_FOLLOWS;
+		return t->lazy ? PLAN_MAY_QUEUE : PLAN_SYNCHRONOUS;
 	if (fs->config.durability == FS_DURABILITY_FSYNC ||
 	    (!t->data.len && leaves_file_pending(fs, t)))
 		return PLAN_QUEUES;
-	return t->lazy ? PLAN_MAY_QUEUE : PLAN_RIDES;
+	return t->lazy ? PLAN_MAY_QUEUE : PLAN_BATCHED;
 }
 
 /* Whether the item's outcome depends only on this mount, if it holds object *id, which may be 0. */
@@ -124,9 +124,9 @@ static const struct txn_effect *rewritten_record(const struct txn *t, struct obj
 
 void plan_make(struct fs *fs, const struct txn *t, const struct vfs_call *c, struct plan *out)
 {
-	*out = (struct plan){.way = t->bad ? PLAN_FOLLOWS : way_of(fs, t, c)};
-	if (out->way != PLAN_FOLLOWS && !add_objects(fs, t, out))
-		*out = (struct plan){.way = PLAN_FOLLOWS};
+	*out = (struct plan){.way = t->bad ? PLAN_SYNCHRONOUS : way_of(fs, t, c)};
+	if (out->way != PLAN_SYNCHRONOUS && !add_objects(fs, t, out))
+		*out = (struct plan){.way = PLAN_SYNCHRONOUS};
 	if (out->way == PLAN_QUEUES && rewritten_record(t, &(struct object){0}))
 		traversal_note_change(fs);
 }

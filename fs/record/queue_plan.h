@@ -12,15 +12,15 @@
 #define PLAN_TAKES_MAX 256u
 
 enum plan_way {
-	PLAN_FOLLOWS,   /* it is proposed after the queue */
-	PLAN_RIDES,     /* it waits, but may join the queued changes of its objects */
-	PLAN_MAY_QUEUE, /* it promises nothing (txn.lazy), but is not worth a delegation */
+	PLAN_SYNCHRONOUS, /* it is proposed after the queue */
+	PLAN_BATCHED,     /* it waits, but may join the queued changes of its objects */
+	PLAN_MAY_QUEUE,   /* it promises nothing (txn.lazy), but is not worth a delegation */
 	PLAN_QUEUES,
 };
 
 struct plan {
 	enum plan_way way;
-	/* The objects that it names, unless it follows. */
+	/* The objects that it names, unless it is synchronous. */
 	uint32_t count;
 	uint64_t id[PLAN_OBJECTS_MAX];
 	bool is_new[PLAN_OBJECTS_MAX];
