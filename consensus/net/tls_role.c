@@ -12,7 +12,7 @@
 #define VALUE_MAX 32u /* bytes of the extension's text, with the NUL */
 #define VOLUME_PREFIX "volume:"
 
-struct grant {
+struct authorization {
 	enum tls_role role;
 	uint64_t volume;
 };
@@ -85,7 +85,7 @@ static bool is_role_extension(X509_EXTENSION *extension)
 }
 
 /* The only encoding of a grant, in DER: tag, length and text.  Returns its length. */
-static int encode(struct grant g, char der[2 + VALUE_MAX])
+static int encode(struct authorization g, char der[2 + VALUE_MAX])
 {
 	const int len = g.volume ? snprintf(der + 2, VALUE_MAX, VOLUME_PREFIX "%" PRIu64, g.volume)
 				 : snprintf(der + 2, VALUE_MAX, "%s", tls_role_name(g.role));
@@ -96,11 +96,11 @@ static int encode(struct grant g, char der[2 + VALUE_MAX])
 }
 
 /* Comparing with what encode makes leaves no second spelling of a grant. */
-static struct grant decode(const ASN1_OCTET_STRING *value, enum tls_role of_subject)
+static struct authorization decode(const ASN1_OCTET_STRING *value, enum tls_role of_subject)
 {
 	const int len = ASN1_STRING_length(value);
 	char der[2 + VALUE_MAX] = "", expected[2 + VALUE_MAX];
-	struct grant candidates[] = {
+	struct authorization candidates[] = {
 		{TLS_ADMIN, 0},
 		{TLS_PROVISIONER, 0},
 		{TLS_MONITOR, 0},
@@ -108,18 +108,18 @@ static struct grant decode(const ASN1_OCTET_STRING *value, enum tls_role of_subj
 	};
 
 	if (len <= 0 || len >= (int)sizeof der)
-		return (struct grant){TLS_NO_ROLE, 0};
+		return (struct authorization){TLS_NO_ROLE, 0};
 	memcpy(der, ASN1_STRING_get0_data(value), (size_t)len);
 	candidates[3].volume = strtoull(der + 2 + strlen(VOLUME_PREFIX), NULL, 10);
 	for (size_t i = 0; i < (candidates[3].volume ? 4u : 3u); i++)
 		if (encode(candidates[i], expected) == len && !memcmp(der, expected, (size_t)len))
 			return candidates[i];
-	return (struct grant){TLS_NO_ROLE, 0};
+	return (struct authorization){TLS_NO_ROLE, 0};
 }
 
-static struct grant grant_of(const X509 *cert)
+static struct authorization authorization_of(const X509 *cert)
 {
-	struct grant g = {role_of_subject(cert), 0};
+	struct authorization g = {role_of_subject(cert), 0};
 	bool is_marked = false;
 
 	for (int i = 0; i < X509_get_ext_count(cert); i++) {
@@ -128,7 +128,7 @@ static struct grant grant_of(const X509 *cert)
 		if (!is_role_extension(extension))
 			continue;
 		if (is_marked || !X509_EXTENSION_get_critical(extension))
-			return (struct grant){TLS_NO_ROLE, 0};
+			return (struct authorization){TLS_NO_ROLE, 0};
 		is_marked = true;
 		g = decode(X509_EXTENSION_get_data(extension), g.role);
 	}
@@ -137,15 +137,15 @@ static struct grant grant_of(const X509 *cert)
 
 enum tls_role tls_role_of(const X509 *cert)
 {
-	return grant_of(cert).role;
+	return authorization_of(cert).role;
 }
 
 uint64_t tls_volume_of(const X509 *cert)
 {
-	return grant_of(cert).volume;
+	return authorization_of(cert).volume;
 }
 
-static bool add_extension(X509 *cert, struct grant g)
+static bool add_extension(X509 *cert, struct authorization g)
 {
 	ASN1_OBJECT *oid = OBJ_txt2obj(TLS_ROLE_OID, 1);
 	ASN1_OCTET_STRING *value = ASN1_OCTET_STRING_new();
@@ -179,7 +179,7 @@ bool tls_role_assign(X509 *cert, enum tls_role role, uint64_t volume)
 					  MBSTRING_ASC, (const unsigned char *)unit[role], -1, -1,
 					  0) &&
 	       ((!volume && !tls_role_administers(role)) ||
-		add_extension(cert, (struct grant){role, volume}));
+		add_extension(cert, (struct authorization){role, volume}));
 }
 
 int tls_role_verify(int ok, X509_STORE_CTX *verify)

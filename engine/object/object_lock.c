@@ -37,12 +37,12 @@ enum lock_flag {
 	FLAG_DORMANT = 8,
 	FLAG_TAKEN = 16,
 };
-enum lock_class { CLASS_FCNTL, CLASS_FLOCK, CLASS_USAGE };
+enum lock_class { CLASS_FCNTL, CLASS_FLOCK, CLASS_USE };
 
 static enum lock_class class_of(const struct object_lock *l)
 {
-	if (l->usage)
-		return CLASS_USAGE;
+	if (l->is_use)
+		return CLASS_USE;
 	return l->flock ? CLASS_FLOCK : CLASS_FCNTL;
 }
 
@@ -99,7 +99,7 @@ static bool take(void *arg, struct bytes key, struct bytes value)
 		return false;
 	}
 	list->v[list->count++] = (struct object_lock){.flock = k[9] == CLASS_FLOCK,
-						      .usage = k[9] == CLASS_USAGE,
+						      .is_use = k[9] == CLASS_USE,
 						      .session = get_be64(k + 10),
 						      .owner = get_be64(k + 18),
 						      .start = get_be64(k + 26),
@@ -151,9 +151,9 @@ static uint32_t count_of(const struct lock_list *list, uint64_t session)
 }
 
 /* Uses sort last. */
-static bool has_usage(const struct lock_list *list)
+static bool has_use(const struct lock_list *list)
 {
-	return list->count && list->v[list->count - 1].usage;
+	return list->count && list->v[list->count - 1].is_use;
 }
 
 static bool has_taken(const struct locks *all, uint64_t session)
@@ -259,7 +259,7 @@ enum vs_err object_lock_find(struct keyspace *ks, uint64_t object,
 	return err;
 }
 
-enum vs_err object_txn_if_usage_unchanged(struct keyspace *ks, struct txn *t, uint64_t object)
+enum vs_err object_txn_if_uses_unchanged(struct keyspace *ks, struct txn *t, uint64_t object)
 {
 	struct locks all = {0};
 	enum vs_err err = load(ks, object, &all);
@@ -267,10 +267,10 @@ enum vs_err object_txn_if_usage_unchanged(struct keyspace *ks, struct txn *t, ui
 
 	key_u64(&k, KEY_LOCK, object);
 	/* Without a use, the traffic of other locks need not fail the condition. */
-	if (has_usage(&all.held) || has_usage(&all.dormant)) {
+	if (has_use(&all.held) || has_use(&all.dormant)) {
 		txn_if_value(t, &k, bytes_of(all.version, sizeof all.version));
 	} else {
-		k.b[k.len++] = CLASS_USAGE;
+		k.b[k.len++] = CLASS_USE;
 		txn_if_empty(t, &k);
 	}
 	locks_free(&all);
@@ -657,9 +657,9 @@ static void describe(const struct lock_list *list, uint64_t session, struct obje
 	for (uint32_t i = 0; i < list->count; i++) {
 		if (list->v[i].session != session)
 			continue;
-		out->locks |= !list->v[i].usage;
+		out->locks |= !list->v[i].is_use;
 		out->pid = list->v[i].pid;
-		out->uses |= list->v[i].usage;
+		out->uses |= list->v[i].is_use;
 		out->maps |= object_lock_is_mapping(&list->v[i]);
 	}
 }

@@ -38,16 +38,16 @@
 
 #define OBJECT_LOCKS_MAX 4096u /* on one object */
 
-enum object_usage {
-	USAGE_NONE,
-	USAGE_MAP,     /* also excludes the fcntl locks of other sessions */
-	USAGE_MAY_MAP, /* only in stores of release 0.2.0; it keeps the next number in place */
-	USAGE_EXECUTE,
+enum object_use {
+	USE_NONE,
+	USE_MAP,     /* also excludes the fcntl locks of other sessions */
+	USE_MAY_MAP, /* only in stores of release 0.2.0; it keeps the next number in place */
+	USE_EXECUTE,
 };
 
 struct object_lock {
 	bool flock;
-	bool usage;        /* the owner is an enum object_usage */
+	bool is_use;       /* the owner is an enum object_use */
 	bool write;        /* excludes everybody else; otherwise only writers */
 	bool is_overdue;   /* of a wanted mapping: writers may be waiting for its session's locks */
 	bool is_stale;     /* of a stored fcntl lock */
@@ -63,7 +63,7 @@ struct object_lock {
 
 static inline bool object_lock_is_mapping(const struct object_lock *l)
 {
-	return l->usage && l->owner == USAGE_MAP;
+	return l->is_use && l->owner == USE_MAP;
 }
 
 /* Whether l is another owner's lock of the same class, and excludes want. */
@@ -101,8 +101,8 @@ enum vs_err VS_MUST_USE object_txn_keep_lock_epoch(struct keyspace *ks, struct t
 						   uint64_t session, uint64_t *epoch);
 
 /* Add a condition that fails if a use of the object begins from now on. */
-enum vs_err VS_MUST_USE object_txn_if_usage_unchanged(struct keyspace *ks, struct txn *t,
-						      uint64_t object);
+enum vs_err VS_MUST_USE object_txn_if_uses_unchanged(struct keyspace *ks, struct txn *t,
+						     uint64_t object);
 
 /* These three change a bounded number of the session's locks on the object at a time. */
 /* Add their removal.  The 'M' key goes with the last. */
@@ -119,7 +119,7 @@ enum vs_err VS_MUST_USE object_txn_wake_locks(struct keyspace *ks, struct txn *t
 /* What a session has on an object, dormant or not. */
 struct object_holding {
 	bool locks; /* flock or fcntl */
-	bool uses;  /* any enum object_usage */
+	bool uses;  /* any enum object_use */
 	bool maps;
 	uint32_t pid; /* of one of them */
 };

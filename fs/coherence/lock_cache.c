@@ -39,7 +39,7 @@ enum vs_err lock_store(struct fs *fs, struct inode *i, struct object_lock *want,
 	do {
 		u.txn.use_reserve = true;
 		err = object_txn_lock(fs->keys, &u.txn, i->id, want, unlock, &is_partial);
-		if (!err && !unlock && !want->usage && !txn_is_empty(&u.txn))
+		if (!err && !unlock && !want->is_use && !txn_is_empty(&u.txn))
 			err = object_txn_keep_lock_epoch(fs->keys, &u.txn, fs->session, &epoch);
 		if (!err)
 			err = guard_unproposed(fs, i, NULL, guard_txn_locks(fs, &u.txn, i));
@@ -55,7 +55,7 @@ enum vs_err lock_store(struct fs *fs, struct inode *i, struct object_lock *want,
 		i->has_locks = true;
 	if (!unlock && !err && object_lock_is_mapping(want))
 		i->lacks_stores = false;
-	if (!unlock && !err && !want->usage)
+	if (!unlock && !err && !want->is_use)
 		i->lock_epoch = epoch ? epoch : c.index;
 	return err;
 }
@@ -158,7 +158,7 @@ enum vs_err lock_cache_change(struct fs *fs, struct inode *i, struct object_lock
 		cache = i->lock_cache = calloc(1, sizeof *cache);
 	if (!cache)
 		return lock_store(fs, i, want, unlock);
-	same = !want->flock && !want->usage && want->owner == cache->owner;
+	same = !want->flock && !want->is_use && want->owner == cache->owner;
 	cover = replica_lease_covers(fs->replica, i->id);
 	if (cover.until_ms && !cover.object)
 		cache->shared_ms = now + SHARED_MS;

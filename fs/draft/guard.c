@@ -16,7 +16,7 @@ static enum vs_err VS_MUST_USE require(struct fs *fs, struct txn *t, enum key_ki
 
 static bool depends_on_locks(const struct inode *i, const struct vfs_handle *h)
 {
-	return h->locks || h->usage || (inode_draft(i) && h->written && !h->closed);
+	return h->locks || h->use || (inode_draft(i) && h->written && !h->closed);
 }
 
 /* Without the inode lock, this may be true while the last file lock is being given up. */
@@ -34,14 +34,14 @@ enum vs_err guard_txn_locks(struct fs *fs, struct txn *t, struct inode *i)
 	if (!err && i->has_locks)
 		err = require(fs, t, KEY_LOCK_HOLDER, i->id);
 	if (err == VS_ERR_LOST) {
-		const bool was_mapped = handles_use(i, USAGE_MAP);
+		const bool was_mapped = handles_use(i, USE_MAP);
 
 		for (struct vfs_handle *h = i->handles; h; h = h->next) {
 			/* The kernel writes mapped pages back through any handle. */
 			if (was_mapped || depends_on_locks(i, h))
 				loss_move(h, LOSS_FENCED);
-			if (h->usage == USAGE_MAP)
-				h->usage = USAGE_NONE;
+			if (h->use == USE_MAP)
+				h->use = USE_NONE;
 		}
 		/* Others may have changed the file without having those pages dropped (V23). */
 		if (was_mapped && i->mappable) {
@@ -160,10 +160,10 @@ enum vs_err guard_txn_unmapped(struct fs *fs, struct txn *t, const struct inode 
 	struct capability mapper = {0};
 	enum vs_err err;
 
-	if (!fs->is_shared || (i->has_locks && handles_use(i, USAGE_MAP)))
+	if (!fs->is_shared || (i->has_locks && handles_use(i, USE_MAP)))
 		return VS_OK;
 	/* The condition first: a mapping that begins between the two reads then fails it. */
-	err = object_txn_if_usage_unchanged(fs->keys, t, i->id);
+	err = object_txn_if_uses_unchanged(fs->keys, t, i->id);
 	if (!err)
 		err = capability_find(fs, i->id, RIGHT_MAP, &mapper);
 	if (err || !mapper.session)

@@ -101,9 +101,9 @@ static bool note_owner(void *search, const struct object_lock *l)
 
 static bool note_lock(void *search, const struct object_lock *l)
 {
-	if (l->usage && (l->owner == USAGE_MAP || l->owner == USAGE_EXECUTE))
-		note(search, l->session, l->owner == USAGE_MAP ? RIGHT_MAP : RIGHT_EXECUTE);
-	else if (!l->usage && l->pid == LOCK_CACHE_PID)
+	if (l->is_use && (l->owner == USE_MAP || l->owner == USE_EXECUTE))
+		note(search, l->session, l->owner == USE_MAP ? RIGHT_MAP : RIGHT_EXECUTE);
+	else if (!l->is_use && l->pid == LOCK_CACHE_PID)
 		note(search, l->session, RIGHT_LOCKS);
 	return false;
 }

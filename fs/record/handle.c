@@ -82,10 +82,10 @@ uint64_t vfs_handle_id(const struct vfs_handle *h)
 	return h->inode->id;
 }
 
-bool handles_use(const struct inode *i, uint64_t usage)
+bool handles_use(const struct inode *i, uint64_t use)
 {
 	for (const struct vfs_handle *h = i->handles; h; h = h->next)
-		if (h->usage == usage)
+		if (h->use == use)
 			return true;
 	return false;
 }

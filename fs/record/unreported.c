@@ -13,7 +13,7 @@
 /* A handle that locks is stopped by the loss of its lock, and one that maps by its faults. */
 static bool is_unguarded(const struct vfs_handle *h)
 {
-	return !h->locks && !h->usage;
+	return !h->locks && !h->use;
 }
 
 static bool updates_in_place(const struct vfs_handle *h)

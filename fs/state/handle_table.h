@@ -68,7 +68,7 @@ struct handle_file {
 	struct pages_doubt doubt;
 	struct span missed; /* mapping_missed_write */
 	uint32_t flags;
-	uint8_t name, usage;
+	uint8_t name, use;
 	_Atomic uint8_t loss;
 	bool mapped, outdated; /* the kernel may have pages to write back; some may miss a change */
 	bool written, closed, lost_writes, locks, maps, truncates;

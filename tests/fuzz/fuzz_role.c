@@ -10,7 +10,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 {
 	ASN1_OCTET_STRING *value = ASN1_OCTET_STRING_new();
 	X509 *cert = X509_new();
-	struct grant g;
+	struct authorization g;
 
 	vs_assert(value && cert && ASN1_OCTET_STRING_set(value, data, (int)len));
 	g = decode(value, TLS_MEMBER);

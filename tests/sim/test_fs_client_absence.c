@@ -270,7 +270,7 @@ static void locks_and_mappings_return(void **state)
 	for (uint64_t n = 0; n < RANGES; n++)
 		OK(take(away, ranges, byte_at(2 * n)));
 	OK(take(away, mapped, byte_at(0)));
-	OK(mapping_begin(g.fs[away], mapped, USAGE_MAP, false));
+	OK(mapping_begin(g.fs[away], mapped, USE_MAP, false));
 	OK(vfs_fsync(g.fs[away], &program, ranges));
 	under_lock = change("data", 0, 1);
 	pass_ms(500);
@@ -438,7 +438,7 @@ static void a_snapshot_outwaits_a_silent_mount_with_a_mapping(void **state)
 	struct vfs_handle *mapped = change("m", VFS_OPEN_MAP, 1);
 
 	(void)state;
-	OK(mapping_begin(g.fs[away], mapped, USAGE_MAP, false));
+	OK(mapping_begin(g.fs[away], mapped, USE_MAP, false));
 	g.fs[B]->config.timeout_ms = SESSION_MS; /* the defaults are equal */
 	coop_pause(away, PAUSE_MS * MS);
 	OK(fs_save_mounts(g.fs[B], 0, (char[REPLICA_MOUNT_NAME_MAX]){0}));
@@ -452,7 +452,7 @@ static void a_written_file_loses_its_mapping(void **state)
 	struct vfs_handle *mapped = change("m", VFS_OPEN_MAP, 1);
 
 	(void)state;
-	OK(mapping_begin(g.fs[away], mapped, USAGE_MAP, false));
+	OK(mapping_begin(g.fs[away], mapped, USE_MAP, false));
 	OK(vfs_fsync(g.fs[away], &program, mapped));
 	OK(put(away, mapped, 0, 's', 1));
 	leave();

@@ -72,9 +72,9 @@ static uint32_t flags_for(enum right right)
 /* As the thread for page faults does. */
 static enum vs_err map(struct fs *fs, struct vfs_handle *h)
 {
-	if (mapping_begin(fs, h, USAGE_MAP, false) == VS_ERR_BUSY)
+	if (mapping_begin(fs, h, USE_MAP, false) == VS_ERR_BUSY)
 		(void)!capability_recall(fs, vfs_handle_id(h), RIGHT_MAP, RECALL_YIELD);
-	return mapping_begin(fs, h, USAGE_MAP, false);
+	return mapping_begin(fs, h, USE_MAP, false);
 }
 
 static enum vs_err lock_and_unlock(struct fs *fs, struct vfs_call *c, struct vfs_handle *h)
@@ -100,7 +100,7 @@ static enum vs_err use(struct pair *p, uint32_t id, enum right right, struct vfs
 	case RIGHT_MAP:
 		return map(fs, *h);
 	case RIGHT_EXECUTE:
-		return mapping_begin(fs, *h, USAGE_EXECUTE, false);
+		return mapping_begin(fs, *h, USE_EXECUTE, false);
 	case RIGHT_LOCKS:
 		return lock_and_unlock(fs, &c, *h);
 	case RIGHT_NAMES:

@@ -99,7 +99,7 @@ static void open_beside_mapping(struct group *g, uint32_t failing)
 	struct vfs_handle *h = open_file(g, A, file, VFS_OPEN_WRITE | VFS_OPEN_MAP);
 
 	OK(mapping_open(g->fs[A], h, &(bool){false}));
-	OK(mapping_begin(g->fs[A], h, USAGE_MAP, false));
+	OK(mapping_begin(g->fs[A], h, USE_MAP, false));
 	OK(vfs_write_with(g->fs[A], &g->c, h, 0, bytes_text("A"), VFS_WRITE_BACK, &(size_t){0}));
 	expect_write_of_a(g, file, KEY_LOCK, failing);
 	vfs_release(g->fs[A], h);

@@ -57,18 +57,17 @@ static void only_a_loss_makes_locks_stale(void **state)
 			OK(lock_take_with(g.fs[B], &g.c, standby, &l));
 		}
 		mapped = open_file(&g, A, file, flags);
-		OK(mapping_begin(g.fs[A], mapped, USAGE_MAP, false));
+		OK(mapping_begin(g.fs[A], mapped, USE_MAP, false));
 		end_mapping(&g, mapped, how);
 		for (uint32_t n = 0; n < RANGES; n++) {
 			l = range(n);
-			assert_int_equal(mapping_begin(g.fs[B], standby, USAGE_MAP, false),
-					 refusal);
+			assert_int_equal(mapping_begin(g.fs[B], standby, USE_MAP, false), refusal);
 			assert_int_equal(lock_take_with(g.fs[B], &g.c, standby, &l), refusal);
 			OK(lock_drop(g.fs[B], &g.c, file, &l));
 		}
 		l.joins = true;
 		assert_int_equal(lock_take_with(g.fs[B], &g.c, standby, &l), refusal);
-		OK(mapping_begin(g.fs[B], standby, USAGE_MAP, false));
+		OK(mapping_begin(g.fs[B], standby, USE_MAP, false));
 		vfs_release(g.fs[B], standby);
 	}
 	mesh_free(g.m);
@@ -86,7 +85,7 @@ static void a_mapping_that_goes_on_admits_no_lock_beside_older_ones(void **state
 	file = write_file(&g, A, OBJECT_ROOT, "f", 10);
 	h = open_file(&g, A, file, VFS_OPEN_WRITE | VFS_OPEN_MAP);
 	OK(lock_take_with(g.fs[A], &g.c, h, &first));
-	OK(mapping_begin(g.fs[A], h, USAGE_MAP, false));
+	OK(mapping_begin(g.fs[A], h, USE_MAP, false));
 	lose_write(&g, h);
 	assert_int_equal(lock_take_with(g.fs[A], &g.c, h, &second), VS_ERR_STALE);
 	OK(lock_drop(g.fs[A], &g.c, file, &first));

@@ -612,13 +612,13 @@ static void a_late_request_to_give_way_drops_no_pages(void **state)
 
 	(void)state;
 	OK(mapping_open(w.fs, h, &(bool){false}));
-	OK(mapping_begin(w.fs, h, USAGE_MAP, false));
+	OK(mapping_begin(w.fs, h, USE_MAP, false));
 	vfs_set_notify(w.fs, count_drop, &drops);
 	for (int request = 0; request < 2; request++) {
 		inode_lock(&w.fs->table, h->inode);
 		mapping_yield(w.fs, h->inode);
 		inode_unlock(&w.fs->table, h->inode);
-		assert_int_equal(h->usage, USAGE_NONE);
+		assert_int_equal(h->use, USE_NONE);
 		assert_int_equal(drops, 1);
 	}
 	vfs_set_notify(w.fs, NULL, NULL);
@@ -713,12 +713,12 @@ static void a_mapping_gives_way_with_its_queued_write_back(void **state)
 
 	(void)state;
 	OK(mapping_open(w.fs, h, &(bool){false}));
-	OK(mapping_begin(w.fs, h, USAGE_MAP, false));
+	OK(mapping_begin(w.fs, h, USE_MAP, false));
 	vfs_set_notify(w.fs, deliver_write_back, h);
 	inode_lock(&w.fs->table, h->inode);
 	mapping_yield(w.fs, h->inode);
 	inode_unlock(&w.fs->table, h->inode);
-	assert_int_equal(h->usage, USAGE_NONE);
+	assert_int_equal(h->use, USE_NONE);
 	OK(vfs_open(other, &w.c, id, 0, &theirs));
 	OK(vfs_read(other, theirs, 0, &byte, 1, &(size_t){0}));
 	assert_int_equal(byte, '1');
@@ -759,7 +759,7 @@ static void a_page_from_before_a_foreign_write_is_refused(void **state)
 
 	(void)state;
 	OK(mapping_open(w.fs, h, &(bool){false}));
-	OK(mapping_begin(w.fs, h, USAGE_MAP, false));
+	OK(mapping_begin(w.fs, h, USE_MAP, false));
 	(void)mapping_fill(w.fs, h, 0, 0, PAGE);
 	end_session();
 	guard_check_locks(w.fs, h->inode);
@@ -798,7 +798,7 @@ static enum vs_err propose_beside_mapping(void *self, const struct txn *t, struc
 {
 	if (late_mapping.attempts++)
 		return late_mapping.keys->ops->propose(self, t, out);
-	OK(mapping_begin(other, late_mapping.handle, USAGE_MAP, false));
+	OK(mapping_begin(other, late_mapping.handle, USE_MAP, false));
 	assert_int_equal(late_mapping.keys->ops->propose(self, t, out), VS_ERR_COND);
 	assert_int_equal(first_byte(other, late_mapping.handle), '0');
 	vfs_release(other, late_mapping.handle);

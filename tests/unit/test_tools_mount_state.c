@@ -36,7 +36,7 @@ static void add_handle(struct handle_table *l, uint32_t n)
 						    .missed = {29, 30},
 						    .flags = VFS_OPEN_WRITE | VFS_OPEN_MAP,
 						    .name = NAME_UNLINKED,
-						    .usage = 2,
+						    .use = 2,
 						    .loss = LOSS_FENCED,
 						    .mapped = 1 >> n & 1,
 						    .outdated = 2 >> n & 1,

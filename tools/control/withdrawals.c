@@ -3,7 +3,7 @@
 #include "consensus/cluster/revocation.h"
 #include "engine/base/array.h"
 #include "engine/base/checksum.h"
-#include "engine/manifest/grant.h"
+#include "engine/manifest/access_grant.h"
 #include "engine/object/object.h"
 #include "engine/store/volume_record.h"
 #include "fs/api/files.h"
@@ -81,7 +81,7 @@ enum vs_err grants_collect(struct keyspace *ks, struct grants *g)
 	enum vs_err err;
 
 	g->count = g->digest = 0;
-	err = grant_walk_keys(ks, add_grant, &c);
+	err = access_grant_walk_keys(ks, add_grant, &c);
 	if (!err)
 		err = keyspace_walk_id(ks, KEY_ENTRY, OBJECT_ROOT, add_bucket, &c);
 	g->digest = err ? 0 : g->digest | 1;

@@ -75,7 +75,7 @@ static const struct field *const fields[KINDS] = {
 			   FIELD(inflight_slot, is_unrepeatable), FIELD(inflight_slot, progress)),
 	[FILE_HANDLE] = FIELDS(
 		ENTRY(number), ENTRY(request), ENTRY(file.id), ENTRY(file.flags), ENTRY(file.name),
-		ENTRY(file.usage), ENTRY(file.loss), ENTRY(file.previous), ENTRY(file.written),
+		ENTRY(file.use), ENTRY(file.loss), ENTRY(file.previous), ENTRY(file.written),
 		ENTRY(file.closed), ENTRY(file.lost_writes), ENTRY(file.failed), ENTRY(file.locks),
 		ENTRY(file.truncates), ENTRY(file.interrupted), ENTRY(file.sealed),
 		/* The kernel's pages. */

@@ -4,7 +4,7 @@
  * Every grant that a backup holds has a record.  A record that no longer matches the store is
  * exchanged for a request, so it does not matter who has changed the store, or how.
  */
-#include "engine/manifest/grant.h"
+#include "engine/manifest/access_grant.h"
 #include "engine/tier/tier_backup_int.h"
 
 #define GRANT_VERSION 1u
@@ -66,10 +66,10 @@ enum vs_err tier_backup_note_grants(struct tier *t, const struct store_pin *pin,
 	struct store_view view;
 	struct txn txn;
 	struct keyspace *pinned = store_view(&view, t->store, pin);
-	enum vs_err err = grant_walk_keys(pinned, note_grant, t);
+	enum vs_err err = access_grant_walk_keys(pinned, note_grant, t);
 
 	if (!err)
-		err = grant_walk_public(pinned, note_grant, t);
+		err = access_grant_walk_public(pinned, note_grant, t);
 	if (err)
 		return err;
 	txn_init(&txn);
@@ -101,8 +101,8 @@ static enum vs_err drop_if_withdrawn(void *arg, struct bytes key, struct bytes v
 
 	/* A record that cannot be understood matches nothing. */
 	if (value.len && *v == GRANT_VERSION)
-		err = grant_digest(store_keyspace(r->store), bytes_of(v + 1, value.len - 1),
-				   &digest);
+		err = access_grant_digest(store_keyspace(r->store), bytes_of(v + 1, value.len - 1),
+					  &digest);
 	tier_record_key(&k, TIER_GRANT, digest);
 	if (err || !bytes_cmp(key, key_bytes(&k)))
 		return err;

@@ -31,7 +31,7 @@
  *   'Y' 'D' 0               u64 that changes while the writers of some member wait for space
  *   'Y' 'F' 0               u64 twice the epoch in which the leader's requests fail, plus 1 if the
  *                           bucket is full; 0: they work
- *   'Y' 'G' digest64        u8 version 1, the key of a grant (grant.h) that a backup may hold
+ *   'Y' 'G' digest64        u8 version 1, the key of an access grant that a backup may hold
  *   'Y' 'g' 0               u64 grace period in seconds
  *   'Y' 'J' node64          u64 seconds after which that member wants a backup; 0: never
  *   'Y' 'j' node64          u8 version 1, u32 seconds for which that member wants backups kept

@@ -1,4 +1,4 @@
-#include "engine/manifest/grant.h"
+#include "engine/manifest/access_grant.h"
 
 #include "engine/base/checksum.h"
 #include "engine/object/object.h"
@@ -7,7 +7,7 @@
 
 struct walk {
 	struct keyspace *ks;
-	grant_fn *each;
+	access_grant_fn *each;
 	void *arg;
 };
 
@@ -23,7 +23,7 @@ static enum vs_err visit(void *arg, struct bytes key, struct bytes value)
 	return w->each(w->arg, key, digest_of(key, value));
 }
 
-enum vs_err grant_walk_keys(struct keyspace *ks, grant_fn *each, void *arg)
+enum vs_err access_grant_walk_keys(struct keyspace *ks, access_grant_fn *each, void *arg)
 {
 	struct key revocations, s3;
 	uint64_t digest = 0;
@@ -31,7 +31,7 @@ enum vs_err grant_walk_keys(struct keyspace *ks, grant_fn *each, void *arg)
 
 	key_text(&revocations, KEY_SYSTEM, bytes_text(KEY_REVOCATION_COUNT));
 	key_text(&s3, KEY_SYSTEM, bytes_text(KEY_S3_KEY_PREFIX));
-	err = grant_digest(ks, key_bytes(&revocations), &digest);
+	err = access_grant_digest(ks, key_bytes(&revocations), &digest);
 	if (!err)
 		err = each(arg, key_bytes(&revocations), digest);
 	return err ? err : keyspace_walk(ks, &s3, &s3, visit, &(struct walk){ks, each, arg});
@@ -61,7 +61,7 @@ static enum vs_err visit_entry(void *walk, struct bytes key, struct bytes value)
 	return err == VS_ERR_EXIST ? visit(walk, key, value) : err;
 }
 
-enum vs_err grant_walk_public(struct keyspace *ks, grant_fn *each, void *arg)
+enum vs_err access_grant_walk_public(struct keyspace *ks, access_grant_fn *each, void *arg)
 {
 	struct walk w = {ks, each, arg};
 	const enum vs_err err = keyspace_walk_kind(ks, KEY_XATTR, visit_xattr, &w);
@@ -69,7 +69,7 @@ enum vs_err grant_walk_public(struct keyspace *ks, grant_fn *each, void *arg)
 	return err ? err : keyspace_walk_id(ks, KEY_ENTRY, OBJECT_ROOT, visit_entry, &w);
 }
 
-enum vs_err grant_digest(struct keyspace *ks, struct bytes key, uint64_t *out)
+enum vs_err access_grant_digest(struct keyspace *ks, struct bytes key, uint64_t *out)
 {
 	struct key_pair pair;
 	struct key k;
