@@ -5,7 +5,7 @@
  * Duties, done by cluster_tend in the thread that calls it:
  *   - the first leader forms the group: root directory, key "cluster";
  *   - each node enters its record: key 'S' "node/ID", {u64 store id, u64
- *     session, u64 lanes, the latter two of the life before}: it tells an emptied
+ *     session, u64 first proposal slot, the latter two of the life before}: it tells an emptied
  *     data directory, and whose leftovers may be swept;
  *   - the leader ends the session of a node that was silent for its lease or is
  *     no member any more: key 'S' "ended/SESSION".  While that key is there what

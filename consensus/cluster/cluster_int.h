@@ -105,7 +105,7 @@ struct cluster {
 
 /* What the group remembers of a node; see cluster.h. */
 struct node_record {
-	uint64_t store_id, session, lanes, old_session, old_lanes;
+	uint64_t store_id, session, slots, old_session, old_slots;
 };
 
 /* cluster_lockout.c; call begin before all clients are disconnected. */

@@ -14,7 +14,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define SWEEP_LANES 16u /* in one transaction */
+#define SWEEP_SLOTS 16u /* in one transaction */
 
 /* VS_ERR_NOENT: it is not. */
 static enum vs_err is_there(struct cluster *c, const struct key *k)
@@ -57,25 +57,25 @@ static enum vs_err form(struct cluster *c)
 	return err == VS_ERR_COND ? VS_OK : err;
 }
 
-/* --- lanes --- */
+/* --- proposal slots --- */
 
 /*
- * Forget the lanes of the life before the last one.  Those of the last may
- * have a second copy of a proposal under way still.
+ * Forget the proposal slots of the life before the last one.  Those of the last may have a second
+ * copy of a proposal under way still.
  */
-static enum vs_err sweep_lanes(struct cluster *c, uint64_t lanes)
+static enum vs_err sweep_slots(struct cluster *c, uint64_t slots)
 {
 	enum vs_err err = VS_OK;
 	struct txn t;
 
 	txn_init(&t);
-	for (uint32_t i = 0; i < NODE_PROPOSAL_SLOTS && lanes && !err; i++) {
+	for (uint32_t i = 0; i < NODE_PROPOSAL_SLOTS && slots && !err; i++) {
 		struct key k;
 
-		key_u64(&k, KEY_SESSION, lanes + i);
+		key_u64(&k, KEY_SESSION, slots + i);
 		if (!is_there(c, &k))
 			txn_del(&t, &k);
-		if (t.items && (t.items == SWEEP_LANES || i + 1 == NODE_PROPOSAL_SLOTS)) {
+		if (t.items && (t.items == SWEEP_SLOTS || i + 1 == NODE_PROPOSAL_SLOTS)) {
 			err = cluster_propose(c, &t);
 			txn_init(&t);
 		}
@@ -169,7 +169,7 @@ static enum vs_err enter(struct cluster *c)
 {
 	struct node_record old = {0}, new = {.store_id = c->identity.store,
 					     .session = c->session,
-					     .lanes = node_first_session(cluster_node(c))};
+					     .slots = node_first_session(cluster_node(c))};
 	struct key k;
 	struct txn t;
 	/* what the last life was doing may be in the log and not yet applied here */
@@ -188,17 +188,17 @@ static enum vs_err enter(struct cluster *c)
 		return err;
 	if (!err && old.store_id != new.store_id)
 		return cluster_refuse(c, CLUSTER_FOREIGN);
-	if (old.lanes == new.lanes)
+	if (old.slots == new.slots)
 		return VS_OK; /* the answer was lost */
 	new.old_session = old.session == c->session ? old.old_session : old.session;
-	new.old_lanes = old.lanes;
+	new.old_slots = old.slots;
 	err = object_sweep_session(store_keyspace(c->store), old.old_session, NULL);
 	if (!err)
 		err = session_hand_over(store_keyspace(c->store), new.old_session);
 	if (!err)
 		err = object_sweep_session(store_keyspace(c->store), new.old_session, NULL);
 	if (!err)
-		err = sweep_lanes(c, old.old_lanes);
+		err = sweep_slots(c, old.old_slots);
 	if (err)
 		return err;
 	cluster_txn_if_record(&t, c->cfg.id, old.store_id ? &old : NULL);

@@ -73,9 +73,9 @@ static void record_encode(const struct node_record *r, uint8_t out[RECORD_LEN])
 {
 	put_le64(out, r->store_id);
 	put_le64(out + 8, r->session);
-	put_le64(out + 16, r->lanes);
+	put_le64(out + 16, r->slots);
 	put_le64(out + 24, r->old_session);
-	put_le64(out + 32, r->old_lanes);
+	put_le64(out + 32, r->old_slots);
 }
 
 enum vs_err cluster_record(struct cluster *c, uint32_t id, struct node_record *out)

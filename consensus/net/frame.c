@@ -77,11 +77,11 @@ size_t frame_hello_encode(const struct frame_hello *hello, void *buf)
 	size_t len = strnlen(hello->addr, sizeof hello->addr);
 
 	vs_assert(len < sizeof hello->addr);
-	vs_assert(hello->lane < FRAME_LANES && hello->verdict < FRAME_VERDICTS);
+	vs_assert(hello->traffic_class < FRAME_CLASSES && hello->verdict < FRAME_VERDICTS);
 	memset(h, 0, FRAME_HEADER_LEN);
 	writer_le32(&w, MAGIC_HELLO);
 	writer_u8(&w, FRAME_PROTOCOL_MIN);
-	writer_u8(&w, (uint8_t)hello->lane);
+	writer_u8(&w, (uint8_t)hello->traffic_class);
 	writer_le16(&w, (uint16_t)hello->verdict);
 	writer_le64(&w, hello->cluster);
 	writer_le32(&w, hello->from);
@@ -145,7 +145,7 @@ enum vs_err frame_hello_decode(struct bytes b, struct frame_hello *out)
 	struct reader r = reader_of(b.p, FRAME_HEADER_LEN);
 	struct bytes body;
 	uint16_t verdict, flags;
-	uint8_t lane;
+	uint8_t traffic_class;
 	enum vs_err err = frame_split(b, MAGIC_HELLO, &body);
 
 	if (err)
@@ -156,7 +156,7 @@ enum vs_err frame_hello_decode(struct bytes b, struct frame_hello *out)
 		hello.protocol = FRAME_PROTOCOL_MAX;
 	if (hello.protocol < reader_u8(&r) || hello.protocol < FRAME_PROTOCOL_MIN)
 		return VS_ERR_NEWER_FORMAT;
-	lane = reader_u8(&r);
+	traffic_class = reader_u8(&r);
 	verdict = reader_le16(&r);
 	hello.cluster = reader_le64(&r);
 	hello.from = reader_le32(&r);
@@ -173,9 +173,9 @@ enum vs_err frame_hello_decode(struct bytes b, struct frame_hello *out)
 	hello.origin = reader_le64(&r);
 	hello.segment_bytes = get_le32(r.p + SEGMENT_OFF);
 	if (!take_position(&body, &hello.position) || body.len >= sizeof hello.addr ||
-	    lane >= FRAME_LANES || verdict >= FRAME_VERDICTS || !hello.from)
+	    traffic_class >= FRAME_CLASSES || verdict >= FRAME_VERDICTS || !hello.from)
 		return VS_ERR_BAD_FRAME;
-	hello.lane = lane;
+	hello.traffic_class = traffic_class;
 	hello.verdict = verdict;
 	memcpy(hello.addr, body.p, body.len);
 	*out = hello;

@@ -8,7 +8,7 @@
  *   "VSRQ"  request: bytes of the node loop
  *
  * Hello, little-endian:
- *     0 u32 magic "VSRH"   4 u8 lowest protocol   5 u8 lane   6 u16 verdict
+ *     0 u32 magic "VSRH"   4 u8 lowest protocol   5 u8 class  6 u16 verdict
  *     8 u64 cluster       16 u32 from       20 u32 to    24 u64 store_id
  *    32 u32 disk format   36 u8 highest protocol  37 u8 feature level   38 u16 flags
  *    40 4 u64 incarnations   72 u64 origin  80 u32 body_len
@@ -62,7 +62,7 @@
 
 enum frame_type { FRAME_MESSAGE, FRAME_HELLO, FRAME_REQUEST };
 
-enum frame_lane { FRAME_CONTROL, FRAME_BULK, FRAME_LANES };
+enum frame_class { FRAME_CONTROL, FRAME_BULK, FRAME_CLASSES };
 
 /* The answer to a hello. */
 enum frame_verdict {
@@ -131,7 +131,7 @@ struct frame_hello {
 	bool is_standby;
 	bool takes_position;
 	struct frame_position position; /* only for a node that takes it */
-	enum frame_lane lane;
+	enum frame_class traffic_class;
 	enum frame_verdict verdict;
 	char addr[FRAME_ADDR_MAX]; /* where it listens */
 };

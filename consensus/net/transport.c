@@ -76,7 +76,7 @@ void transport_log_contact(struct transport *t, struct peer *p, bool up)
 
 /* --- introductions --- */
 
-struct frame_hello transport_hello(struct transport *t, uint32_t to, enum frame_lane lane)
+struct frame_hello transport_hello(struct transport *t, uint32_t to, enum frame_class traffic_class)
 {
 	struct frame_hello h = {.cluster = atomic_load(&t->cluster),
 				.from = t->config.id,
@@ -88,7 +88,7 @@ struct frame_hello transport_hello(struct transport *t, uint32_t to, enum frame_
 				.feature_level = t->config.feature_level,
 				.is_standby = t->config.is_standby,
 				.takes_position = true,
-				.lane = lane};
+				.traffic_class = traffic_class};
 
 	memcpy(h.incarnations, t->config.incarnations, sizeof h.incarnations);
 	memcpy(h.addr, t->config.listen, sizeof h.addr);
@@ -260,7 +260,7 @@ enum vs_err transport_start(struct transport *t)
 	mutex_lock(&t->mutex);
 	t->started = true;
 	for (uint32_t i = 0; i < t->peer_count; i++)
-		for (uint32_t k = 0; k < FRAME_LANES; k++)
+		for (uint32_t k = 0; k < FRAME_CLASSES; k++)
 			transport_wake(t->peers[i].lines[k].wake);
 	mutex_unlock(&t->mutex);
 	return VS_OK;
@@ -269,7 +269,7 @@ enum vs_err transport_start(struct transport *t)
 void transport_free(struct transport *t)
 {
 	for (uint32_t i = 0; i < t->peer_count; i++)
-		for (uint32_t k = 0; k < FRAME_LANES; k++)
+		for (uint32_t k = 0; k < FRAME_CLASSES; k++)
 			line_stop(&t->peers[i].lines[k]);
 	mutex_lock(&t->mutex);
 	atomic_store(&t->stop, true);
@@ -288,10 +288,10 @@ void transport_free(struct transport *t)
 	if (t->reloads)
 		pthread_join(t->reload, NULL);
 	for (uint32_t i = 0; i < t->peer_count; i++)
-		for (uint32_t k = 0; k < FRAME_LANES; k++)
+		for (uint32_t k = 0; k < FRAME_CLASSES; k++)
 			line_join(&t->peers[i].lines[k]);
 	for (uint32_t i = 0; i < t->peer_count; i++)
-		for (uint32_t k = 0; k < FRAME_LANES; k++)
+		for (uint32_t k = 0; k < FRAME_CLASSES; k++)
 			line_fini(&t->peers[i].lines[k]);
 	if (t->wake >= 0)
 		close(t->wake);
@@ -372,7 +372,7 @@ static enum vs_err peer_more(struct transport *t) REQUIRES(t->changing)
 
 	if (t->peer_count == PEERS_MAX)
 		return VS_ERR_RANGE;
-	for (uint32_t i = 0; i < FRAME_LANES; i++) {
+	for (uint32_t i = 0; i < FRAME_CLASSES; i++) {
 		if (line_init(&p->lines[i], t, p, i))
 			continue;
 		while (i--) {
@@ -459,7 +459,7 @@ enum vs_err transport_peer(struct transport *t, uint32_t id, const char *addr)
 	if (!err)
 		p = peer_set(t, id, addr);
 	mutex_unlock(&t->changing);
-	for (uint32_t i = 0; p && i < FRAME_LANES; i++)
+	for (uint32_t i = 0; p && i < FRAME_CLASSES; i++)
 		line_cut(&p->lines[i]);
 	if (!addr)
 		guests_cut(t, id);
@@ -474,14 +474,14 @@ void transport_cut_key(struct transport *t, const uint8_t fingerprint[TLS_FINGER
 	count = t->peer_count;
 	mutex_unlock(&t->mutex);
 	for (uint32_t i = 0; i < count; i++)
-		for (uint32_t k = 0; k < FRAME_LANES; k++)
+		for (uint32_t k = 0; k < FRAME_CLASSES; k++)
 			line_cut_key(&t->peers[i].lines[k], fingerprint);
 	guests_cut_key(t, fingerprint);
 }
 
 /* --- sending --- */
 
-static bool send_to(struct transport *t, uint32_t id, enum frame_lane lane,
+static bool send_to(struct transport *t, uint32_t id, enum frame_class traffic_class,
 		    const struct iovec *frame, int n)
 {
 	struct peer *p;
@@ -489,7 +489,7 @@ static bool send_to(struct transport *t, uint32_t id, enum frame_lane lane,
 	mutex_lock(&t->mutex);
 	p = peer_find(t, id, false);
 	mutex_unlock(&t->mutex);
-	return p && line_send(&p->lines[lane], id, frame, n);
+	return p && line_send(&p->lines[traffic_class], id, frame, n);
 }
 
 /* Head and body as one list; false when there are too many parts. */

@@ -197,9 +197,9 @@ static void host_of(struct transport *t, const struct stream *s, const struct fr
 }
 
 /*
- * Enter g as the connection of its peer and lane.  An older one is dead, only
- * nobody noticed yet; one from another data directory or address is another
- * node with the same id, and came first.
+ * Enter g as the connection of its peer and traffic class.  An older one is dead, only nobody
+ * noticed yet; one from another data directory or address is another node with the same id, and
+ * came first.
  */
 static enum frame_verdict enter(struct guest *g, const struct frame_hello *h)
 {
@@ -214,7 +214,7 @@ static enum frame_verdict enter(struct guest *g, const struct frame_hello *h)
 			continue;
 		if (o->hello.store_id != h->store_id || strcmp(o->hello.addr, h->addr) != 0)
 			v = FRAME_OTHER_NODE;
-		else if (o->hello.lane == h->lane)
+		else if (o->hello.traffic_class == h->traffic_class)
 			stream_cut(&o->stream);
 	}
 	if (!v) {
@@ -243,7 +243,7 @@ static void call_back(struct transport *t, uint32_t id)
 {
 	mutex_lock(&t->mutex);
 	for (uint32_t i = 0; i < t->peer_count; i++)
-		for (uint32_t k = 0; t->peers[i].id == id && k < FRAME_LANES; k++)
+		for (uint32_t k = 0; t->peers[i].id == id && k < FRAME_CLASSES; k++)
 			transport_wake(t->peers[i].lines[k].wake);
 	mutex_unlock(&t->mutex);
 }
@@ -337,7 +337,7 @@ static const char *introduce(struct guest *g, struct stream *s, uint8_t buf[FRAM
 		tls_peer(s->tls, &g->remote);
 		mutex_unlock(&t->mutex);
 	}
-	answer = transport_hello(t, h->from, h->lane);
+	answer = transport_hello(t, h->from, h->traffic_class);
 	if (err) {
 		answer.verdict = FRAME_OTHER_VERSION;
 	} else {
@@ -560,7 +560,7 @@ static void reconnect_peers(struct transport *t)
 	count = t->peer_count;
 	mutex_unlock(&t->mutex);
 	for (uint32_t i = 0; i < count; i++)
-		for (uint32_t k = 0; k < FRAME_LANES; k++)
+		for (uint32_t k = 0; k < FRAME_CLASSES; k++)
 			line_cut_key(&t->peers[i].lines[k], NULL);
 	guests_cut(t, 0);
 }

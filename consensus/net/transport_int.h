@@ -42,7 +42,7 @@ struct waiting {
 struct line {
 	struct transport *t;
 	struct peer *peer;
-	enum frame_lane lane;
+	enum frame_class traffic_class;
 	bool is_probe; /* of transport_probe: it has no thread, and is never up */
 	int wake;      /* eventfd: something to do for the thread */
 	pthread_t thread;
@@ -66,7 +66,7 @@ struct notices {
 };
 
 struct peer {
-	struct line lines[FRAME_LANES];
+	struct line lines[FRAME_CLASSES];
 	/* All under transport.mutex. */
 	bool used;
 	uint32_t id;
@@ -121,7 +121,8 @@ struct transport {
 };
 
 /* transport.c */
-struct frame_hello transport_hello(struct transport *t, uint32_t to, enum frame_lane lane);
+struct frame_hello transport_hello(struct transport *t, uint32_t to,
+				   enum frame_class traffic_class);
 struct frame_position transport_position(const struct transport *t);
 /* Whether the sender of h has another history than this node. */
 bool transport_excludes(const struct transport *t, const struct frame_hello *h);
@@ -155,7 +156,7 @@ enum vs_err transport_read_hello(struct stream *s, uint8_t buf[FRAME_HELLO_MAX],
 
 /* transport_out.c */
 /* Make a line and its thread; false: no memory, nothing is left. */
-bool line_init(struct line *l, struct transport *t, struct peer *p, enum frame_lane lane);
+bool line_init(struct line *l, struct transport *t, struct peer *p, enum frame_class traffic_class);
 void line_stop(struct line *l); /* tell the thread to end */
 void line_join(struct line *l); /* wait for it */
 void line_fini(struct line *l); /* after both lines of the peer were joined */

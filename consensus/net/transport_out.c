@@ -202,7 +202,7 @@ static const char *greet(struct line *l, const struct target *to, const char *ho
 			 struct stream *s, char text[TLS_WHY_MAX], bool *in_tls)
 {
 	struct frame_hello h =
-		transport_hello(l->t, l->is_probe ? l->t->config.id : to->id, l->lane);
+		transport_hello(l->t, l->is_probe ? l->t->config.id : to->id, l->traffic_class);
 	uint8_t buf[FRAME_HELLO_MAX];
 	const bool sends_position = l->takes_position;
 	enum frame_verdict v;
@@ -323,7 +323,7 @@ static bool dial(struct line *l, const struct target *to, struct stream *s)
 	bool in_tls = false;
 	const char *why = call(l, to, s, text, &in_tls);
 
-	if (l->lane == FRAME_CONTROL)
+	if (l->traffic_class == FRAME_CONTROL)
 		note_outcome(l, to->id, why, in_tls);
 	if (!why) {
 		stream_sender(s);
@@ -336,7 +336,7 @@ static bool dial(struct line *l, const struct target *to, struct stream *s)
 	}
 	if (s->fd >= 0)
 		hang_up(l, s);
-	if (l->lane == FRAME_CONTROL && !atomic_load(&l->stop))
+	if (l->traffic_class == FRAME_CONTROL && !atomic_load(&l->stop))
 		transport_log(l->t, l->peer, NULL, why);
 	return false;
 }
@@ -362,7 +362,7 @@ static void report(struct line *l, uint32_t id, bool *told)
 	const struct transport_config *c = &l->t->config;
 	bool up;
 
-	if (l->lane != FRAME_CONTROL) {
+	if (l->traffic_class != FRAME_CONTROL) {
 		transport_wake(l->peer->lines[FRAME_CONTROL].wake);
 		return;
 	}
@@ -402,7 +402,7 @@ static void serve(struct line *l, uint32_t id, int fd, bool *told)
 		if (l->first)
 			events |= POLLOUT;
 		mutex_unlock(&l->mutex);
-		if (l->lane == FRAME_CONTROL)
+		if (l->traffic_class == FRAME_CONTROL)
 			report(l, id, told);
 		if (!ok || !(rest(l, fd, events, -1) & ~POLLOUT))
 			continue;
@@ -444,9 +444,9 @@ static void *line_main(void *arg)
 
 /* --- life --- */
 
-bool line_init(struct line *l, struct transport *t, struct peer *p, enum frame_lane lane)
+bool line_init(struct line *l, struct transport *t, struct peer *p, enum frame_class traffic_class)
 {
-	*l = (struct line){.t = t, .peer = p, .lane = lane, .stream = {.fd = -1}};
+	*l = (struct line){.t = t, .peer = p, .traffic_class = traffic_class, .stream = {.fd = -1}};
 	l->wake = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
 	if (l->wake < 0)
 		return false;

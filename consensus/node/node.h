@@ -293,7 +293,7 @@ struct node_peer {
 	uint64_t free_bytes;
 	uint32_t sync_p50_us, sync_p99_us;
 	/* The last node_scrub it did, 0: none; see struct store_scrub_result. */
-	uint64_t scrub, scrub_errors, scrub_mended;
+	uint64_t scrub, scrub_errors, scrub_repaired;
 	struct store_damage damage;
 	char version[NODE_VERSION_MAX];
 };

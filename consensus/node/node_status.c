@@ -115,7 +115,7 @@ static void fill_from_report(const struct node *n, const struct member *m,
 	p->free_bytes = report->free_bytes;
 	p->scrub = report->scrub.id;
 	p->scrub_errors = report->scrub.errors;
-	p->scrub_mended = report->scrub.repaired;
+	p->scrub_repaired = report->scrub.repaired;
 	p->damage = report->damage;
 	p->sync_p50_us = report->sync_p50_us;
 	p->sync_p99_us = report->sync_p99_us;

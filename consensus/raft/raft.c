@@ -165,7 +165,7 @@ enum vs_err raft_start(struct raft *r, uint64_t now_ms, uint64_t random, struct 
 		trail_compact(t, to < s->index ? to : s->index);
 	if (from && to > s->index)
 		damage_mark(r, up, from > s->index ? from : s->index + 1, to);
-	raft_mend(r, up);
+	raft_clear_damage(r, up);
 	if (r->torn && membership_voters(&r->members) > 1) {
 		r->doubt_ms = now_ms + 10ull * r->cfg.election_ms;
 		r->hard.era++;
@@ -255,7 +255,7 @@ void raft_hole_cut(struct raft *r, uint64_t index)
 		r->repair_to = r->repair_seq = 0;
 }
 
-void raft_mend(struct raft *r, struct raft_update *up)
+void raft_clear_damage(struct raft *r, struct raft_update *up)
 {
 	if (!r->hard.damage_to || r->hole_from)
 		return;
@@ -435,7 +435,7 @@ static void on_durable(struct raft *r, struct raft_update *up, const struct raft
 	    trail_match(&r->trail, index, ev->u.durable.last_term))
 		r->durable = index;
 	hole_shrink(r);
-	raft_mend(r, up);
+	raft_clear_damage(r, up);
 	if (!hard_was && raft_hard_durable(r))
 		elect_hard_durable(r, up);
 	repl_commit(r);
@@ -490,7 +490,7 @@ static void on_repaired(struct raft *r, struct raft_update *up, uint64_t index, 
 	if (index != r->hole_from || !trail_match(&r->trail, index, term))
 		return;
 	raft_hole_cut(r, index);
-	raft_mend(r, up);
+	raft_clear_damage(r, up);
 }
 
 static void on_event(struct raft *r, struct raft_update *up, const struct raft_event *ev)

@@ -132,7 +132,7 @@ bool raft_covers_mark(const struct raft *r, uint64_t index, uint64_t term);
 /* The entries up to index are no longer part of the hole. */
 void raft_hole_cut(struct raft *r, uint64_t index);
 /* Damage is over when the log says so. */
-void raft_mend(struct raft *r, struct raft_update *up);
+void raft_clear_damage(struct raft *r, struct raft_update *up);
 void raft_stop(struct raft *r, struct raft_update *up, enum raft_evidence_type type, uint64_t index,
 	       uint32_t other);
 struct progress *raft_peer(struct raft *r, uint32_t id);

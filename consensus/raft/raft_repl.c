@@ -604,7 +604,7 @@ void repl_on_append(struct raft *r, struct raft_update *up, const struct raft_ms
 	/* F17, F18: what this message showed, and the committed prefix, nothing further. */
 	r->verified = max_u64(r->verified, max_u64(m->index + have, floor));
 	repl_advance(r, max_u64(r->commit, min_u64(m->commit, r->verified)));
-	raft_mend(r, up);
+	raft_clear_damage(r, up);
 	/*
 	 * What is not durable yet is answered by the write's completion.  To
 	 * answer less than the message showed would make its sender send the

@@ -184,7 +184,7 @@ void snap_compact(struct raft *r, struct raft_update *up, uint64_t index)
 		r->durable = index; /* the snapshot has it durable */
 	trail_compact(&r->trail, index);
 	raft_hole_cut(r, index);
-	raft_mend(r, up);
+	raft_clear_damage(r, up);
 }
 
 void snap_aborted(struct raft *r, uint32_t target)

@@ -436,7 +436,7 @@ static enum vs_err give_up_in_volume(struct keyspace *ks, const struct key *k, u
 
 /*
  * Everything under prefix but what is of session keep.  alone: nobody else changes files.  A key
- * that stays then refers to something that damage has taken, and is dropped; fsck mends the rest.
+ * that stays then refers to something that damage has taken, and is dropped; fsck repairs the rest.
  */
 static enum vs_err sweep_kind(struct keyspace *ks, const struct key *prefix, uint64_t keep,
 			      const struct key *guard, bool alone, enum session_ending how)

@@ -26,7 +26,7 @@ static enum vs_err apply(struct rebuild *r, struct txn *t, const char *finding)
 {
 	r->count++;
 	r->config->say(r->config->arg, finding);
-	return object_mend_propose(r->s, t);
+	return object_repair_propose(r->s, t);
 }
 
 /* Its times stay 0, which tells it from a directory whose attributes are known. */

@@ -225,7 +225,7 @@ enum vs_err VS_MUST_USE store_gc(struct store *s, const struct vs_progress *p,
 
 struct store_scrub_result {
 	uint64_t pages, records, chunks, bytes, errors;
-	uint64_t mended;       /* damaged chunks replaced from another replica: no errors */
+	uint64_t repaired;     /* damaged chunks replaced from another replica: no errors */
 	uint64_t other_errors; /* its own finds outside chunks; not kept across a restart */
 	uint64_t finished_real_ns;
 	char first_error[160];
@@ -296,9 +296,9 @@ struct store_stats {
 	uint64_t keys, chunks, live_bytes, garbage_bytes;
 	uint64_t garbage_contents;
 	uint64_t state_hash;
-	uint64_t corrupt_chunks; /* unrepaired, found by reads since the last scrub */
-	uint64_t mended_chunks;  /* and replaced from another replica */
-	uint64_t known_damage;   /* the items of store_damage */
+	uint64_t corrupt_chunks;  /* unrepaired, found by reads since the last scrub */
+	uint64_t repaired_chunks; /* and replaced from another replica */
+	uint64_t known_damage;    /* the items of store_damage */
 	uint64_t uptime_ns;
 	enum vs_err stopped;
 	struct tree_stats tree;

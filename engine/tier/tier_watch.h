@@ -34,8 +34,8 @@ struct tier_watch {
 	uint64_t backup;               /* the nonce of the newest one, once its manifest was read */
 	struct manifest manifest;      /* empty if this node cannot open it */
 	struct key next_fault;         /* empty: a pass over the list begins */
-	uint64_t mend_ns;              /* no failed repair is repeated before */
-	uint32_t mend_passes;
+	uint64_t repair_ns;            /* no failed repair is repeated before */
+	uint32_t repair_passes;
 	bool repairing, tried; /* this pass repeats them; it has tried a repair */
 };
 

@@ -9,7 +9,7 @@
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len);
 
 /* Make the checksums right, so that what lies behind them is reached. */
-static void mend(uint8_t *p, uint32_t body_len)
+static void fix_checksums(uint8_t *p, uint32_t body_len)
 {
 	put_le32(p + 88, checksum_crc32c(p + FRAME_HEADER_LEN, body_len));
 	put_le32(p + 92, checksum_crc32c(p, 92));
@@ -76,7 +76,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 		return 0;
 	memcpy(copy, data, len);
 	put_le32(copy + 80, get_le32(copy + 80) % (uint32_t)(len - FRAME_HEADER_LEN + 1));
-	mend(copy, get_le32(copy + 80));
+	fix_checksums(copy, get_le32(copy + 80));
 	frames(copy, len);
 	free(copy);
 	return 0;

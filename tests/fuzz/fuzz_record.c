@@ -51,7 +51,7 @@ static void scan(uint64_t cluster, uint64_t segment)
 }
 
 /* Make the checksums of the record at p fit, as far as it lies inside. */
-static void mend(uint8_t *p, size_t len)
+static void fix_checksums(uint8_t *p, size_t len)
 {
 	uint32_t meta, table;
 
@@ -79,11 +79,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 	memset(image, 0, sizeof image);
 	if (n)
 		memcpy(image, data, n);
-	for (int mended = 0; mended < 2; mended++) {
+	for (int fixed = 0; fixed < 2; fixed++) {
 		vs_assert(!env_pwrite(scanner.env, file, image, sizeof image, RECORD_BLOCK));
 		vs_assert(!scanner.env->ops->sync(file)); /* no earlier versions are kept */
 		scan(get_le64(image + 8), get_le64(image + 16));
-		mend(image, n);
+		fix_checksums(image, n);
 	}
 	return 0;
 }

@@ -81,7 +81,7 @@ static void payload(struct bytes b)
 	vs_assert(copy);
 	if (b.len)
 		memcpy(copy, b.p, b.len);
-	for (int mended = 0; mended < 2; mended++) {
+	for (int fixed = 0; fixed < 2; fixed++) {
 		if (!replog_decode(bytes_of(copy, b.len), LOG_TXN, 1, 1, &e)) {
 			vs_assert(replog_payload_len((uint32_t)e.meta.len, (uint32_t)e.data.len) ==
 				  b.len);

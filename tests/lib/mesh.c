@@ -163,7 +163,7 @@ static void *scrubber_main(void *arg)
 			continue;
 		if (store_scrub(n->store, NULL, &r))
 			r.errors = 1;
-		node_scrub_done(replica_node(n->replica), wanted, r.errors, r.mended);
+		node_scrub_done(replica_node(n->replica), wanted, r.errors, r.repaired);
 	}
 	return NULL;
 }

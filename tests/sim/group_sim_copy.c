@@ -158,7 +158,7 @@ static void damage_a_page(struct group_sim *s, struct env_mem *disk)
 static enum vs_err VS_MUST_USE finish_repair(struct group_sim *s, struct store *store,
 					     struct env *from, bool damaged)
 {
-	const struct object_check_config fsck = {.mend = true, .say = repair_says, .arg = s};
+	const struct object_check_config fsck = {.repair = true, .say = repair_says, .arg = s};
 	struct tier_rebuild_result rebuilt;
 	struct object_check_result checked;
 	struct tier *tier;

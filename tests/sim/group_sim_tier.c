@@ -143,7 +143,7 @@ static enum vs_err VS_MUST_USE scrub(struct call *u)
 	if (u->s->tier->garbled && strstr(result.first_error, "metadata backup"))
 		result.errors = 0;
 	/* A repair would hide that a pack was lost. */
-	if (!err && u->s->weather.calm && (result.errors || result.mended))
+	if (!err && u->s->weather.calm && (result.errors || result.repaired))
 		group_wrong(u->s, "E42: the bucket lacks data of node %u: %s", u->node,
 			    result.first_error);
 	return err;

@@ -260,7 +260,7 @@ static void data_again(void **state)
 		OK(store_chunk_read(s, index, 0, 0, back, DATA));
 		assert_memory_equal(back, data, DATA);
 		store_stats(s, &st);
-		assert_int_equal(st.mended_chunks, 1);
+		assert_int_equal(st.repaired_chunks, 1);
 	}
 	mesh_free(m);
 	m = mesh_new(3, 0);

@@ -392,7 +392,7 @@ static void scrub_finds_nothing(uint32_t id)
 	struct store_scrub_result scrub;
 
 	OK(store_scrub(store_of(id), NULL, &scrub));
-	assert_int_equal(scrub.errors + scrub.mended, 0);
+	assert_int_equal(scrub.errors + scrub.repaired, 0);
 }
 
 /* After a crash, the last chunks are in entries that it has not applied. */

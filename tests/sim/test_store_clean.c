@@ -375,7 +375,7 @@ static bool pass(void *arg, struct bytes key, struct bytes value)
 
 static struct log_place damaged;
 
-/* Meanwhile somebody else mends the chunk, and its record leaves the cache. */
+/* Meanwhile somebody else repairs the chunk, and its record leaves the cache. */
 static enum vs_err slow_fetch(void *arg, uint64_t index, uint32_t data_off, void *buf, uint32_t len)
 {
 	struct shelf *f = arg;
@@ -392,7 +392,7 @@ static enum vs_err slow_fetch(void *arg, uint64_t index, uint32_t data_off, void
 	return err ? err : shelf_fetch(f, index, data_off, buf, len);
 }
 
-static enum vs_err mend_slowly(struct shelf *f)
+static enum vs_err repair_slowly(struct shelf *f)
 {
 	enum vs_err err = shelf_open(f);
 
@@ -402,7 +402,7 @@ static enum vs_err mend_slowly(struct shelf *f)
 	return store_chunk_repair(f->s, f->chunk[0].index, 0, damaged);
 }
 
-static void mending_fails_anywhere(void **state)
+static void repairing_fails_anywhere(void **state)
 {
 	struct shelf *f = shelf_new(false);
 	struct key k;
@@ -415,7 +415,7 @@ static void mending_fails_anywhere(void **state)
 		OK(shelf_set(f, &k, 4000));
 	}
 	shelf_close(f);
-	shelf_sweep(f, SHELF_ALL, mend_slowly);
+	shelf_sweep(f, SHELF_ALL, repair_slowly);
 	shelf_free(f);
 }
 
@@ -478,7 +478,7 @@ int main(void)
 		cmocka_unit_test(thousands_of_segments),
 		cmocka_unit_test(pages_out_of_place),
 		cmocka_unit_test(the_chosen_segment_is_freed_meanwhile),
-		cmocka_unit_test(mending_fails_anywhere),
+		cmocka_unit_test(repairing_fails_anywhere),
 		cmocka_unit_test(background_work_syncs_in_small_steps),
 	};
 

@@ -1,6 +1,6 @@
 /*
  * test_object_check: a store is broken in many small ways, one transaction
- * each; each is found and mended, and what was not broken stays as it is.
+ * each; each is found and repaired, and what was not broken stays as it is.
  */
 #include "engine/object/object_acl.h"
 #include "engine/repair/object_check.h"
@@ -29,9 +29,9 @@ static void say(void *arg, const char *text)
 	s->count++;
 }
 
-static struct object_check_result check(struct store *s, bool mend, struct said *said)
+static struct object_check_result check(struct store *s, bool repair, struct said *said)
 {
-	const struct object_check_config config = {.mend = mend, .say = say, .arg = said};
+	const struct object_check_config config = {.repair = repair, .say = say, .arg = said};
 	struct object_check_result r;
 
 	said->count = 0;
@@ -310,7 +310,7 @@ static void paths_survive_lost_records_and_entries(void **state)
 
 	(void)state;
 	for (int lost = 1; lost <= ALL; lost++) {
-		const struct object_check_config config = {.mend = true,
+		const struct object_check_config config = {.repair = true,
 							   .uid = OWNER,
 							   .say = say,
 							   .arg = &(struct said){.count = 0}};
@@ -483,13 +483,13 @@ static void a_lost_acl_widens_no_access(void **state)
 	work_free(w);
 }
 
-static void test_broken_and_mended(void **state)
+static void test_broken_and_repaired(void **state)
 {
 	static const struct {
 		enum key_kind kind;
 		bool file;
 		void (*how)(struct store *s, const struct pick *p);
-		bool same; /* mending brings back what was */
+		bool same; /* a repair brings back what was */
 	} ways[] = {
 		{KEY_ENTRY, false, drop_pair, true},    {KEY_DIRENT, false, drop_pair, true},
 		{KEY_OBJECT, true, drop_pair, false},   {KEY_OBJECT, true, change_links, true},
@@ -538,7 +538,7 @@ static void test_broken_and_mended(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(test_broken_and_mended),
+		cmocka_unit_test(test_broken_and_repaired),
 		cmocka_unit_test(paths_survive_lost_records_and_entries),
 		cmocka_unit_test(a_content_without_a_record_goes_into_lost_and_found),
 		cmocka_unit_test(the_root_of_recovered_files_is_rebuilt_as_it_was),

@@ -372,7 +372,7 @@ static enum vs_err fetch(void *arg, uint64_t index, uint32_t data_off, void *buf
 }
 
 /* F59: damaged file data comes back from another replica, verified, and stays. */
-static void test_mend(void **state)
+static void test_chunk_repair(void **state)
 {
 	struct env_mem *m = env_mem_new(8);
 	struct store *s = member_open(m, true);
@@ -404,7 +404,7 @@ static void test_mend(void **state)
 	assert_int_equal(other.calls, 2);
 	store_stats(s, &st);
 	assert_int_equal(st.corrupt_chunks, 2);
-	assert_int_equal(st.mended_chunks, 1);
+	assert_int_equal(st.repaired_chunks, 1);
 	assert_int_equal(store_close(s), VS_OK);
 	s = member_open(m, true);
 	assert_int_equal(store_chunk_read(s, 1, 0, 0, back, MEMBER_CHUNK), VS_OK);
@@ -460,7 +460,7 @@ int main(void)
 		cmocka_unit_test(test_reopen),        cmocka_unit_test(test_payload),
 		cmocka_unit_test(test_cut),           cmocka_unit_test(test_sessions),
 		cmocka_unit_test(test_keep),          cmocka_unit_test(test_marks),
-		cmocka_unit_test(test_grow_and_back), cmocka_unit_test(test_mend),
+		cmocka_unit_test(test_grow_and_back), cmocka_unit_test(test_chunk_repair),
 		cmocka_unit_test(test_repair),
 	};
 

@@ -34,7 +34,7 @@ static struct work *busy(uint64_t seed)
 /* What the store holds once its sessions are over. */
 static struct model expected(struct work *w)
 {
-	const struct object_check_config check = {.mend = true, .say = ignore};
+	const struct object_check_config check = {.repair = true, .say = ignore};
 	struct object_check_result r;
 	struct work *copy = work_fork(w);
 	struct model model;

@@ -33,11 +33,10 @@ static inline void ignore(void *arg, const char *text)
 		print_message("  %s\n", text);
 }
 
-/* Salvage m into a new store and mend it; it is then open and sound.  NULL:
- * nothing was saved. */
+/* Salvage m into a new store and repair it; it is then open and sound.  NULL: nothing was saved. */
 static inline struct store *save(struct env_mem *m, struct env_mem *to, struct salvage_result *r)
 {
-	const struct object_check_config check = {.mend = true, .say = ignore};
+	const struct object_check_config check = {.repair = true, .say = ignore};
 	struct store_config sc = {.env = env_mem_env(to), .cache_bytes = WORK_CACHE};
 	struct salvage_config config = {.to = env_mem_env(to), .say = ignore};
 	uint64_t changes = env_mem_io_count(m);

@@ -77,7 +77,7 @@ static void lost_packs_are_uploaded_again(void **state)
 	rounds(&a, 2);
 	objstore_mem_lose(&bucket, "/packs/");
 	ok(tier_scrub(a.tier, &(struct vs_progress){go_on, NULL}, &result, no_finding, NULL));
-	assert_true(result.mended == VALUES && !result.errors);
+	assert_true(result.repaired == VALUES && !result.errors);
 	objstore_mem_lose(&bucket, "/packs/");
 	rounds(&a, 20);
 	upload_and_evict(&a);

@@ -283,7 +283,7 @@ static void a_scrub_records_no_pack_in_an_epoch_without_a_marker(void **state)
 	fail_a_fence();
 	objstore_mem_lose(&bucket, "/packs/");
 	ok(tier_scrub(a.tier, &(struct vs_progress){go_on, NULL}, &result, no_finding, NULL));
-	assert_int_equal(result.mended, VALUES);
+	assert_int_equal(result.repaired, VALUES);
 	ok(check_bucket());
 	upload_and_evict(&a);
 	assert_false(status(&a).state.rival || *status(&a).error);

@@ -107,7 +107,7 @@ static void a_scrub_finds_a_truncated_trailer(void **state)
 	assert_int_equal(scrub_errors(), 1);
 	tier_set_read_only(a.tier, false);
 	ok(tier_scrub(a.tier, &(struct vs_progress){go_on, NULL}, &result, no_finding, NULL));
-	assert_int_equal(result.mended, 1);
+	assert_int_equal(result.repaired, 1);
 	assert_int_equal(scrub_errors(), 0);
 	get_all(&a);
 }

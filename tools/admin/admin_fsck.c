@@ -1,5 +1,4 @@
-/* veristore-admin fsck and repair: a store that no daemon holds, looked at,
- * mended, salvaged. */
+/* veristore-admin fsck and repair: check, repair or salvage a store that no daemon holds. */
 #include "consensus/cluster/cluster.h"
 #include "consensus/cluster/datadir.h"
 #include "consensus/cluster/revocation.h"
@@ -225,12 +224,12 @@ static enum vs_err isolate_damaged(struct work *w, struct store *s, const struct
 	return VS_OK;
 }
 
-static enum vs_err name_damaged(struct work *w, struct store *s, bool mend)
+static enum vs_err name_damaged(struct work *w, struct store *s, bool repair)
 {
 	struct losses l = {NULL, 0};
 	enum vs_err err = find_damaged(w, s, &l);
 
-	if (!err && mend)
+	if (!err && repair)
 		err = isolate_damaged(w, s, &l);
 	if (!err)
 		err = object_names(s, NULL, l.chunk, l.count, say_path, w);
@@ -263,7 +262,7 @@ static enum vs_err scrub(struct work *w, struct store *s, struct store_scrub_res
 	return err;
 }
 
-static enum vs_err check_disk(struct work *w, struct store *s, bool mend)
+static enum vs_err check_disk(struct work *w, struct store *s, bool repair)
 {
 	struct store_scrub_result r;
 	char text[256];
@@ -271,11 +270,11 @@ static enum vs_err check_disk(struct work *w, struct store *s, bool mend)
 
 	if (err || !r.errors)
 		return err;
-	err = name_damaged(w, s, mend);
+	err = name_damaged(w, s, repair);
 	/* Damaged pages are no reason to stop: object_check says what it cannot read. */
 	if (vs_err_class(err) == VS_CLASS_DAMAGE)
 		err = VS_OK;
-	else if (!err && mend)
+	else if (!err && repair)
 		err = scrub(w, s, &r); /* a chunk is gone if no file used its damaged part */
 	if (err || !r.errors)
 		return err;
@@ -309,7 +308,7 @@ static enum vs_err check_tier(struct work *w, struct tier *tier)
 	return *why ? VS_OK : err;
 }
 
-static enum vs_err check_data(struct work *w, struct store *s, bool mend)
+static enum vs_err check_data(struct work *w, struct store *s, bool repair)
 {
 	const struct tier_config config = serve_tier_passive(w->c->keys);
 	struct tier *tier;
@@ -317,17 +316,18 @@ static enum vs_err check_data(struct work *w, struct store *s, bool mend)
 
 	if (err)
 		return err;
-	err = check_disk(w, s, mend);
+	err = check_disk(w, s, repair);
 	if (!err)
 		err = check_tier(w, tier);
 	tier_close(tier);
 	return err;
 }
 
-static enum vs_err check(struct work *w, struct store *s, bool mend, struct object_check_result *r)
+static enum vs_err check(struct work *w, struct store *s, bool repair,
+			 struct object_check_result *r)
 {
 	const struct vs_progress p = {step, w};
-	const struct object_check_config config = {.mend = mend,
+	const struct object_check_config config = {.repair = repair,
 						   .uid = geteuid(),
 						   .gid = getegid(),
 						   .say = say,
@@ -343,14 +343,15 @@ static enum vs_err check(struct work *w, struct store *s, bool mend, struct obje
 	return err;
 }
 
-static enum admin_exit summary(const struct work *w, const struct object_check_result *r, bool mend)
+static enum admin_exit summary(const struct work *w, const struct object_check_result *r,
+			       bool repair)
 {
 	char a[HUMAN_MAX], b[HUMAN_MAX];
-	uint64_t mended = r->errors - (r->left < r->errors ? r->left : r->errors);
+	uint64_t fixed = r->errors - (r->left < r->errors ? r->left : r->errors);
 
 	put_number(w, "objects", r->objects);
 	put_number(w, "chunks", r->chunks);
-	put_number(w, "repaired", mend ? mended : 0);
+	put_number(w, "repaired", repair ? fixed : 0);
 	if (!w->findings) {
 		note(w, "%s: clean: %s objects, %s chunks", w->dir, human_count(r->objects, a),
 		     human_count(r->chunks, b));
@@ -361,13 +362,13 @@ static enum admin_exit summary(const struct work *w, const struct object_check_r
 			  w->dir);
 		return ADMIN_FAILED;
 	}
-	if (mend && mended)
-		note(w, "%s: %" PRIu64 " errors were repaired", w->dir, mended);
-	if (mend && mended == w->findings)
+	if (repair && fixed)
+		note(w, "%s: %" PRIu64 " errors were repaired", w->dir, fixed);
+	if (repair && fixed == w->findings)
 		return ADMIN_OK;
-	admin_say("%s: %" PRIu64 " errors found%s", w->dir, w->findings - mended,
-		  mend ? "; see " REPORT " in it"
-		       : "; veristore-admin fsck --repair repairs what it can");
+	admin_say("%s: %" PRIu64 " errors found%s", w->dir, w->findings - fixed,
+		  repair ? "; see " REPORT " in it"
+			 : "; veristore-admin fsck --repair repairs what it can");
 	return ADMIN_FAILED;
 }
 
@@ -380,7 +381,7 @@ static void check_identity(struct work *w, struct env *env)
 		say(w, "the file " IDENTITY_FILE " is damaged, so this member cannot start");
 }
 
-static enum admin_exit fsck_store(struct work *w, struct env *env, bool mend)
+static enum admin_exit fsck_store(struct work *w, struct env *env, bool repair)
 {
 	const struct store_config config = {.env = env, .cache_bytes = CACHE_BYTES};
 	struct object_check_result r = {.errors = 0};
@@ -398,9 +399,9 @@ static enum admin_exit fsck_store(struct work *w, struct env *env, bool mend)
 		note(w, "the end of the log was not written whole: normal after a power loss");
 	check_identity(w, env);
 	/* Copying blocks out of damaged chunks relies on correct extents and reference counts. */
-	err = mend ? check(w, s, true, &r) : check_data(w, s, false);
+	err = repair ? check(w, s, true, &r) : check_data(w, s, false);
 	if (!err)
-		err = mend ? check_data(w, s, true) : check(w, s, false, &r);
+		err = repair ? check_data(w, s, true) : check(w, s, false, &r);
 	closed = store_close(s);
 	err = err ? err : closed;
 	if (vs_err_class(err) == VS_CLASS_DAMAGE) {
@@ -408,13 +409,13 @@ static enum admin_exit fsck_store(struct work *w, struct env *env, bool mend)
 			  w->dir, vs_err_text(err));
 		return ADMIN_FAILED;
 	}
-	return err ? failed(w->dir, err) : summary(w, &r, mend);
+	return err ? failed(w->dir, err) : summary(w, &r, repair);
 }
 
 enum admin_exit admin_fsck(struct admin_client *c, int argc, char **argv)
 {
-	bool mend = false;
-	const struct admin_option own[] = {{"repair", &mend, NULL}, {NULL, NULL, NULL}};
+	bool repair = false;
+	const struct admin_option own[] = {{"repair", &repair, NULL}, {NULL, NULL, NULL}};
 	struct work w = {.c = c};
 	struct env *env, *overlay = NULL;
 	char why[512] = "";
@@ -433,20 +434,21 @@ enum admin_exit admin_fsck(struct admin_client *c, int argc, char **argv)
 		env_posix_close(env);
 		return ADMIN_FAILED;
 	}
-	err = mend ? datadir_check_standalone(env, why, sizeof why)
-		   : env_overlay_open(env, &overlay);
+	err = repair ? datadir_check_standalone(env, why, sizeof why)
+		     : env_overlay_open(env, &overlay);
 	if (err && err != VS_ERR_LOCKED && why[0]) {
 		admin_say("%s: %s", w.dir, why);
 		env_posix_close(env);
 		return ADMIN_FAILED;
 	}
-	if (!err && mend)
+	if (!err && repair)
 		rc = open_report(&w);
 	else
 		rc = err ? failed(w.dir, err) : ADMIN_OK;
 	if (!rc) {
 		begin_output(&w);
-		rc = end_output(&w, close_report(&w, fsck_store(&w, mend ? env : overlay, mend)));
+		rc = end_output(&w,
+				close_report(&w, fsck_store(&w, repair ? env : overlay, repair)));
 	}
 	env_overlay_close(overlay);
 	env_posix_close(env);
@@ -509,8 +511,8 @@ static enum vs_err restore_revocations(struct work *w, struct store *s, struct e
 }
 
 /* The new store is sound by itself; make its files fit together, too. */
-static enum vs_err mend_new(struct work *w, const struct sources *from, struct env *base,
-			    struct env *env)
+static enum vs_err repair_new(struct work *w, const struct sources *from, struct env *base,
+			      struct env *env)
 {
 	const struct store_config config = {.env = env,
 					    .cache_bytes = CACHE_BYTES,
@@ -559,7 +561,7 @@ static enum vs_err salvage_into(struct work *w, const struct sources *from, stru
 	err = salvage(&config, r);
 	bar_fini(&w->bar);
 	if (!err)
-		err = mend_new(w, from, r->base, to);
+		err = repair_new(w, from, r->base, to);
 	return err ? err : store_build_release(to);
 }
 

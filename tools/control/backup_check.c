@@ -147,7 +147,7 @@ static uint64_t plan_step(struct check *c, uint64_t now_s, bool *is_behind)
 	return UINT64_MAX;
 }
 
-/* No later backup can mend an older one, so its damage is only logged. */
+/* No later backup can repair an older one, so its damage is only logged. */
 static enum vs_err read_back(struct check *c, uint64_t first, uint64_t last)
 {
 	struct repository *r = &c->v.repository;

@@ -296,15 +296,15 @@ static void log_damaged_chunks(struct maintenance *k)
 	store_stats(k->store, &st);
 	if (st.corrupt_chunks < k->corrupt) /* a scrub has reset it */
 		k->corrupt = 0;
-	if ((st.mended_chunks == k->repaired && st.corrupt_chunks == k->corrupt) ||
+	if ((st.repaired_chunks == k->repaired && st.corrupt_chunks == k->corrupt) ||
 	    (k->logged_ns && clock_mono_ns() - k->logged_ns < DAMAGE_LOG_S * NS_PER_S))
 		return;
 	logfile(LOG_ID_DAMAGE,
 		"damaged file data was found: %llu chunks were replaced from another copy, and "
 		"%llu reads failed; check the disk, and run veristore-admin health",
-		(unsigned long long)(st.mended_chunks - k->repaired),
+		(unsigned long long)(st.repaired_chunks - k->repaired),
 		(unsigned long long)(st.corrupt_chunks - k->corrupt));
-	k->repaired = st.mended_chunks;
+	k->repaired = st.repaired_chunks;
 	k->corrupt = st.corrupt_chunks;
 	k->logged_ns = clock_mono_ns();
 }
@@ -372,7 +372,7 @@ static void scrub_if_due(struct maintenance *k)
 	if (err == VS_ERR_INTR)
 		return;
 	if (wanted)
-		node_scrub_done(k->node, wanted, err ? 1 : r.errors, r.mended);
+		node_scrub_done(k->node, wanted, err ? 1 : r.errors, r.repaired);
 	if (err)
 		logfile(LOG_ID_SCRUBBED, "the scrub could not be done: %s", vs_err_text(err));
 	else if (r.errors)
@@ -382,7 +382,7 @@ static void scrub_if_due(struct maintenance *k)
 		logfile(LOG_ID_SCRUBBED,
 			"scrub found nothing wrong in %llu chunks; %llu were replaced from "
 			"another copy",
-			(unsigned long long)r.chunks, (unsigned long long)r.mended);
+			(unsigned long long)r.chunks, (unsigned long long)r.repaired);
 }
 
 /* --- space --- */

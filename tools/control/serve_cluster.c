@@ -175,7 +175,7 @@ enum vs_err serve_put_scrubs(struct node *n, uint64_t scrub, const struct store_
 	char ids[256] = "";
 	size_t len = 0;
 
-	node_scrub_done(n, scrub, own->errors, own->mended);
+	node_scrub_done(n, scrub, own->errors, own->repaired);
 	node_status(n, &st);
 	st.count += st.standby_count;
 	for (;;) {
@@ -198,7 +198,7 @@ enum vs_err serve_put_scrubs(struct node *n, uint64_t scrub, const struct store_
 		/* A scrub that could not be done reports one error, but finds no damage. */
 		if (!self && p->scrub == scrub && p->scrub_errors == 1 && !p->health.damaged)
 			put_number(w, p->id, "scrub_failed", 1);
-		put_number(w, p->id, "scrub_mended", self ? own->mended : p->scrub_mended);
+		put_number(w, p->id, "scrub_mended", self ? own->repaired : p->scrub_repaired);
 	}
 	admin_put_text(w, "node_ids", ids);
 	return VS_OK;

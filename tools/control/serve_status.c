@@ -347,7 +347,7 @@ void serve_put_scrub(const struct store_scrub_result *r, struct writer *w)
 	admin_put_number(w, "scrub_chunks", r->chunks);
 	admin_put_number(w, "scrub_bytes", r->bytes);
 	admin_put_number(w, "scrub_errors", r->errors);
-	admin_put_number(w, "scrub_mended", r->mended);
+	admin_put_number(w, "scrub_mended", r->repaired);
 	admin_put_number(w, "scrub_finished_s", r->finished_real_ns / 1000000000);
 	if (r->first_error[0])
 		admin_put_text(w, "scrub_first_error", r->first_error);

@@ -98,7 +98,7 @@ struct statistics {
 	       "Longest sync since the start.")                                                 \
 	METRIC("written_bytes", s->store.log.bytes_written, "written_bytes_total",              \
 	       "Bytes written to the log.")                                                     \
-	METRIC("mended_chunks", s->store.mended_chunks, "mended_chunks_total",                  \
+	METRIC("mended_chunks", s->store.repaired_chunks, "mended_chunks_total",                \
 	       "Damaged chunks repaired from another node.")                                    \
 	METRIC("damaged", s->store.known_damage, "damaged_items",                               \
 	       "Damaged items that reads or scrubs have found, and that still exist.")

@@ -221,7 +221,7 @@ static enum vs_err run(struct scrub *c, struct store_scrub_result *out)
 		err = scrub_chunks(c);
 	if (err)
 		return err;
-	c->r.mended = integrity_total(s, INTEGRITY_REPAIRED_CHUNK) - st.mended_chunks;
+	c->r.repaired = integrity_total(s, INTEGRITY_REPAIRED_CHUNK) - st.repaired_chunks;
 	c->r.finished_real_ns = store_now_ns(s);
 	(void)store_damaged_chunks(s, damaged); /* forgets the deleted ones */
 	integrity_finish_scrub(s, &c->r);

@@ -24,7 +24,7 @@ void store_stats(struct store *s, struct store_stats *out)
 	checkpoint_stats(s, out);
 	out->corrupt_chunks = integrity_total(s, INTEGRITY_CORRUPT_CHUNK);
 	out->known_damage = integrity_known(s);
-	out->mended_chunks = integrity_total(s, INTEGRITY_REPAIRED_CHUNK);
+	out->repaired_chunks = integrity_total(s, INTEGRITY_REPAIRED_CHUNK);
 	out->uptime_ns = now - s->started_ns;
 	out->stopped = atomic_load(&s->stopped);
 	rwlock_rdlock(&s->lock);

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 
 #define RECHECKS_MAX 256u /* in one step */
-#define MEND_PAUSE_NS (2 * TIER_NS_PER_S)
-#define MEND_DOUBLINGS 11u /* to about an hour, because each attempt downloads the packs */
+#define REPAIR_PAUSE_NS (2 * TIER_NS_PER_S)
+#define REPAIR_DOUBLINGS 11u /* to about an hour, because each attempt downloads the packs */
 #define SECURE_ALL_BYTES (UINT64_C(64) << 30)
 #define SECURE_RETRY_NS (5 * TIER_NS_PER_S)
 #define CONFLICTS_MAX 16u
@@ -85,7 +85,7 @@ static enum vs_err read_again(struct tier *t, const struct tier_fault *f)
 	return VS_OK;
 }
 
-static enum vs_err mend(struct tier *t, const struct pack_id *id)
+static enum vs_err check_and_repair(struct tier *t, const struct pack_id *id)
 {
 	struct pack_check *c = malloc(sizeof *c);
 	enum vs_err err = c ? pack_from(t->store, id->first, &c->pack) : VS_ERR_NOMEM;
@@ -124,9 +124,9 @@ static enum vs_err attend(struct tier *t, const struct tier_fault *f)
 	if (!leads || st.mode != TIER_ACTIVE || (f->kind == FAULT_UNREPAIRED && !w->repairing))
 		return VS_OK;
 	if (f->kind == FAULT_DAMAGED)
-		w->mend_passes = 0;
+		w->repair_passes = 0;
 	w->tried = true;
-	return mend(t, &f->pack);
+	return check_and_repair(t, &f->pack);
 }
 
 static void end_pass(struct tier *t)
@@ -134,11 +134,11 @@ static void end_pass(struct tier *t)
 	struct tier_watch *w = &t->watch;
 
 	if (w->repairing && !w->tried)
-		w->mend_passes = 0;
+		w->repair_passes = 0;
 	if (!w->tried)
 		return;
-	w->mend_ns = store_mono_ns(t->store) + (MEND_PAUSE_NS << w->mend_passes);
-	w->mend_passes += w->mend_passes < MEND_DOUBLINGS;
+	w->repair_ns = store_mono_ns(t->store) + (REPAIR_PAUSE_NS << w->repair_passes);
+	w->repair_passes += w->repair_passes < REPAIR_DOUBLINGS;
 	w->tried = false;
 }
 
@@ -149,7 +149,7 @@ enum vs_err tier_repair_step(struct tier *t)
 	struct tier_fault f;
 
 	if (!w->next_fault.len)
-		w->repairing = store_mono_ns(t->store) >= w->mend_ns;
+		w->repairing = store_mono_ns(t->store) >= w->repair_ns;
 	for (uint32_t i = 0; !err && i < RECHECKS_MAX && !t->stop; i++) {
 		err = tier_fault_next(t, &w->next_fault, &f);
 		if (!err)
@@ -318,7 +318,7 @@ void tier_secure_step(struct tier *t)
 	s.result = err;
 	s.wanted = false;
 	s.retry_ns = store_mono_ns(t->store) + (SECURE_RETRY_NS << s.failures);
-	s.failures += err == VS_ERR_CORRUPT_CHUNK && s.failures < MEND_DOUBLINGS;
+	s.failures += err == VS_ERR_CORRUPT_CHUNK && s.failures < REPAIR_DOUBLINGS;
 	mutex_lock(&t->mutex);
 	if (t->securing.request == s.request && t->securing.who == s.who)
 		t->securing = s;

@@ -219,7 +219,7 @@ static enum vs_err repair_pack(struct scrub *s)
 	result->chunks += k->evicted;
 	result->bytes += k->missing ? 0 : k->pack.bytes;
 	err = tier_repair_pack(s->t, k, &spoilt);
-	result->mended += err ? 0 : k->bad_count + k->bad_trailer;
+	result->repaired += err ? 0 : k->bad_count + k->bad_trailer;
 	if (err == VS_ERR_CORRUPT_CHUNK && (k->bad_count || k->bad_trailer)) {
 		report_damage(s);
 		return VS_OK;

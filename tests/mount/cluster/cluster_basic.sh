@@ -35,7 +35,7 @@ place=$(grep -abo 'line 10000 of' "$T"/d2/log/* | head -n1)
 file=${place%%:*} place=${place#*:}
 printf X | dd of="$file" bs=1 seek="${place%%:*}" conv=notrunc 2>/dev/null
 cl_admin "$leader" --timeout 100 scrub >"$T/out" || fail "scrub: $(cat "$T/out")"
-grep -q '^node 2: 0 errors, 1 replaced' "$T/out" || fail "node 2 did not mend it: $(cat "$T/out")"
+grep -q '^node 2: 0 errors, 1 replaced' "$T/out" || fail "node 2 did not repair it: $(cat "$T/out")"
 grep -q '^node 3: 0 errors, 0 replaced' "$T/out" || fail "node 3 was not verified: $(cat "$T/out")"
 
 # --- the leader dies: the others go on, under another one
