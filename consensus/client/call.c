@@ -43,14 +43,14 @@ static bool is_overdue(struct client *c, struct attempt *a) REQUIRES(c->mutex)
 	const uint64_t now = client_run_ms(c);
 
 	/* Other threads wait for the one that fetches ids. */
-	if (c->is_patient && a->call->kind != WIRE_IDS && c->is_patient(c->patience_arg))
+	if (c->keeps_waiting && a->call->kind != WIRE_IDS && c->keeps_waiting(c->wait_arg))
 		a->began_ms = now;
 	/* The member's wait for the tier may have taken all of the time. */
 	if (a->call->kind == WIRE_READ && a->began_ms < c->monitor.tier_moved_ms)
 		a->began_ms = c->monitor.tier_moved_ms;
 	return a->call->once || c->base.is_stranded || now >= a->began_ms + c->cfg.timeout_ms ||
 	       (c->hurry_ms && now >= c->hurry_ms + HURRY_MS &&
-		now >= c->hurry_ms + c->hurry_patience_ms);
+		now >= c->hurry_ms + c->hurry_timeout_ms);
 }
 
 /* Wait once for a change.  While there is a member, its own timeouts bound every request. */

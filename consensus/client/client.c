@@ -123,13 +123,13 @@ static void set_answer(struct replica *r, replica_answer_fn answer, void *arg)
 	mutex_unlock(&c->callback_mutex);
 }
 
-static void set_patience(struct replica *r, bool (*is_patient)(void *arg), void *arg)
+static void set_wait_policy(struct replica *r, bool (*keeps_waiting)(void *arg), void *arg)
 {
 	struct client *c = client_of(r);
 
 	mutex_lock(&c->mutex);
-	c->is_patient = is_patient;
-	c->patience_arg = arg;
+	c->keeps_waiting = keeps_waiting;
+	c->wait_arg = arg;
 	mutex_unlock(&c->mutex);
 }
 
@@ -385,7 +385,7 @@ static const struct replica_ops ops = {
 	.chunk_is_evicted = client_chunk_is_evicted,
 	.feature_level = feature_level,
 	.set_observer = set_observer,
-	.set_patience = set_patience,
+	.set_wait_policy = set_wait_policy,
 	.ask = ask,
 	.each_mount = each_mount,
 	.set_answer = set_answer,
@@ -530,10 +530,10 @@ void client_reconnect(struct client *c, const char *why)
 	mutex_unlock(&c->mutex);
 }
 
-void client_hurry(struct client *c, uint32_t patience_ms)
+void client_hurry(struct client *c, uint32_t limit_ms)
 {
 	mutex_lock(&c->mutex);
-	c->hurry_patience_ms = patience_ms;
+	c->hurry_timeout_ms = limit_ms;
 	if (!c->hurry_ms)
 		c->hurry_ms = client_run_ms(c);
 	mutex_unlock(&c->mutex);

@@ -79,9 +79,8 @@ uint32_t client_end_predecessors(struct client *c, bool (*is_dead)(void *arg, ui
 				 void *arg);
 /* Complete an outcome that the last process has left.  Call before the first proposal. */
 void client_settle(struct client *c, struct outcome *o);
-/* From now on calls wait for a member only briefly, or patience_ms in all, so that an unmount ends.
- */
-void client_hurry(struct client *c, uint32_t patience_ms);
+/* From now on calls wait for a member only briefly, or limit_ms in all, so that an unmount ends. */
+void client_hurry(struct client *c, uint32_t limit_ms);
 /* Attach the session through a new connection.  why is for the log.  Does not block. */
 void client_reconnect(struct client *c, const char *why);
 /* Send the member what the meter has counted.  False: nothing is new, or no member can take it. */

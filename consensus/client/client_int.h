@@ -108,7 +108,7 @@ struct client {
 	struct client_status stats; /* its counters, address and problem */
 	bool stop;
 	uint64_t hurry_ms; /* on the run clock; 0: no hurry */
-	uint32_t hurry_patience_ms;
+	uint32_t hurry_timeout_ms;
 	pthread_t receiver_thread, monitor_thread;
 	uint32_t thread_count;
 
@@ -121,8 +121,8 @@ struct client {
 	struct monitor monitor;
 	struct token token[WIRE_TOKENS];
 	uint64_t sequence;
-	bool (*is_patient)(void *arg); /* replica_set_patience */
-	void *patience_arg;
+	bool (*keeps_waiting)(void *arg); /* replica_set_wait_policy */
+	void *wait_arg;
 
 	/* The state. */
 	struct key_cache *cache;

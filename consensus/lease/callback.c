@@ -62,7 +62,7 @@ static void note_reply(void *arg, uint64_t token, struct bytes reply)
 		pass_back(q, &sent, reply);
 }
 
-static uint32_t patience_ms(struct callbacks *q, uint64_t session)
+static uint32_t answer_timeout_ms(struct callbacks *q, uint64_t session)
 {
 	struct callback_delay d;
 
@@ -190,7 +190,7 @@ enum vs_err callbacks_send(struct callbacks *q, struct node *n, uint64_t session
 				 .ask_self = ask_self,
 				 .repeat_ms = repeat_ms,
 				 .arg = &a};
-	const uint32_t wait_ms = patience_ms(q, session);
+	const uint32_t wait_ms = answer_timeout_ms(q, session);
 	struct node_view view;
 
 	put_le64(head, session);

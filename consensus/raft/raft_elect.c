@@ -85,11 +85,11 @@ void elect_follow(struct raft *r, struct raft_update *up, uint64_t term, uint32_
 }
 
 /* How long a leader may be silent (raft.h, "Failure detection"). */
-static uint64_t patience(const struct raft *r)
+static uint64_t silence_limit_ms(const struct raft *r)
 {
 	if (!r->cfg.silence_ms)
 		return r->cfg.election_ms;
-	return r->now_ms < r->patience_until_ms ? r->patience_ms : r->cfg.silence_ms;
+	return r->now_ms < r->raised_until_ms ? r->raised_ms : r->cfg.silence_ms;
 }
 
 /* Followers campaign in the order of their ids, half a heartbeat apart. */
@@ -108,13 +108,13 @@ void elect_hear_leader(struct raft *r, struct raft_update *up, uint32_t leader)
 
 	if (r->role != RAFT_FOLLOWER || r->leader != leader) {
 		elect_follow(r, up, r->hard.term, leader);
-	} else if (needed_ms >= patience(r)) {
-		r->patience_ms = needed_ms < r->cfg.election_ms ? needed_ms : r->cfg.election_ms;
-		r->patience_until_ms = r->now_ms + 10ull * r->cfg.election_ms;
+	} else if (needed_ms >= silence_limit_ms(r)) {
+		r->raised_ms = needed_ms < r->cfg.election_ms ? needed_ms : r->cfg.election_ms;
+		r->raised_until_ms = r->now_ms + 10ull * r->cfg.election_ms;
 	}
 	r->heard_ms = r->support_ms = r->now_ms;
 	if (r->cfg.silence_ms)
-		set_timer(r, patience(r) + turn_ms(r), 0);
+		set_timer(r, silence_limit_ms(r) + turn_ms(r), 0);
 	else
 		elect_timer(r);
 }
@@ -134,7 +134,7 @@ bool elect_heard(const struct raft *r)
 {
 	if (r->role == RAFT_LEADER)
 		return true; /* it would have stepped down without a quorum */
-	return r->leader != 0 && r->now_ms - r->heard_ms < patience(r);
+	return r->leader != 0 && r->now_ms - r->heard_ms < silence_limit_ms(r);
 }
 
 /*

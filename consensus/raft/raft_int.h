@@ -63,7 +63,7 @@ struct raft {
 
 	/* Elections. */
 	uint64_t election_due_ms, heard_ms;
-	uint64_t patience_ms, patience_until_ms; /* replaces silence_ms until then */
+	uint64_t raised_ms, raised_until_ms; /* replaces silence_ms until then */
 	uint64_t support_ms;         /* when it last led, or accepted a message from a leader */
 	uint64_t earlier_support_ms; /* support_ms when this term began */
 	uint64_t resigned_until_ms;  /* it does not campaign before then */

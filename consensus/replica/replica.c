@@ -43,10 +43,10 @@ uint32_t replica_interrupt_ms(const struct replica *r)
 	return r->remote ? TIMEOUT_CALL_MS : TIMEOUT_ELECTION_MS;
 }
 
-void replica_set_patience(struct replica *r, bool (*is_patient)(void *arg), void *arg)
+void replica_set_wait_policy(struct replica *r, bool (*keeps_waiting)(void *arg), void *arg)
 {
-	if (r->ops->set_patience)
-		r->ops->set_patience(r, is_patient, arg);
+	if (r->ops->set_wait_policy)
+		r->ops->set_wait_policy(r, keeps_waiting, arg);
 }
 
 bool replica_is_read_only(struct replica *r)

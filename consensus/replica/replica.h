@@ -153,10 +153,10 @@ typedef uint8_t (*replica_answer_fn)(void *arg, struct bytes callback);
 void replica_set_answer(struct replica *r, replica_answer_fn answer, void *arg);
 
 /*
- * A client asks `is_patient` in each thread that waits for a member, and does not count the time
+ * A client asks `keeps_waiting` in each thread that waits for a member, and does not count the time
  * towards the call's timeout while it says yes.  It must not block.  It may be NULL.
  */
-void replica_set_patience(struct replica *r, bool (*is_patient)(void *arg), void *arg);
+void replica_set_wait_policy(struct replica *r, bool (*keeps_waiting)(void *arg), void *arg);
 
 /* --- the read lease; in a cluster only.  lease/lease.h states the protocol. --- */
 

@@ -45,7 +45,7 @@ struct replica_ops {
 	void (*snapshot_close)(struct keyspace *view);
 	uint32_t (*feature_level)(struct replica *r);
 	/* NULL with a store. */
-	void (*set_patience)(struct replica *r, bool (*is_patient)(void *arg), void *arg);
+	void (*set_wait_policy)(struct replica *r, bool (*keeps_waiting)(void *arg), void *arg);
 	/* Whether every member can read split blocks. */
 };
 

@@ -57,7 +57,7 @@ static void send_pulse(struct connection *c)
 static void tend(struct connection *c, const struct wire_status *status, uint64_t run_ms,
 		 uint64_t now)
 {
-	const uint64_t patience_ms = (uint64_t)TIMEOUT_CLOSE_HEARTBEATS * status->heartbeat_ms;
+	const uint64_t limit_ms = (uint64_t)TIMEOUT_CLOSE_HEARTBEATS * status->heartbeat_ms;
 
 	send_pulse(c);
 	if (c->progress != wire_progress(c->wire) || c->is_held_back) {
@@ -71,8 +71,8 @@ static void tend(struct connection *c, const struct wire_status *status, uint64_
 	/* A member that is cut off would not learn that the client's key is revoked. */
 	if (!c->attached || status->flags & WIRE_KEEPS_UP)
 		c->fit_ms = run_ms;
-	if (run_ms > c->fit_ms + patience_ms || run_ms > c->heard_ms + patience_ms ||
-	    run_ms > c->taken_ms + patience_ms ||
+	if (run_ms > c->fit_ms + limit_ms || run_ms > c->heard_ms + limit_ms ||
+	    run_ms > c->taken_ms + limit_ms ||
 	    (c->watch_count > IDLE_WATCHES_MAX && c->lease_until_ms &&
 	     now > c->lease_until_ms + IDLE_MS))
 		connection_close(c);

@@ -9,7 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#define FIRST_CONTACT_MS 5000u /* the patience with an address that may be wrong */
+#define FIRST_CONTACT_MS 5000u /* of retries at an address that may be wrong */
 #define PAUSE_MS 50u
 #define PAUSES_MAX 20u /* between two attempts; their number doubles until then */
 
@@ -36,7 +36,7 @@ struct retry {
 
 static bool is_to_repeat(struct repository *r, enum vs_err *err, struct retry *retry)
 {
-	const uint32_t first_ms = r->first_patience_ms ? r->first_patience_ms : FIRST_CONTACT_MS;
+	const uint32_t first_ms = r->first_retry_for_ms ? r->first_retry_for_ms : FIRST_CONTACT_MS;
 	const uint64_t now_ms = clock_mono_ms();
 
 	r->has_answered |= *err != VS_ERR_TIER_DOWN;
@@ -46,7 +46,7 @@ static bool is_to_repeat(struct repository *r, enum vs_err *err, struct retry *r
 		return false;
 	if (!retry->pauses)
 		retry->since_ms = now_ms;
-	if (now_ms - retry->since_ms >= r->patience_ms ||
+	if (now_ms - retry->since_ms >= r->retry_for_ms ||
 	    (!r->has_answered && now_ms - retry->since_ms >= first_ms))
 		return false;
 	retry->pauses = retry->pauses < PAUSES_MAX / 2 ? 2 * retry->pauses + 1 : PAUSES_MAX;

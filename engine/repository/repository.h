@@ -24,9 +24,9 @@ struct repository {
 	struct objstore *objects;
 	const struct keyring *keys;         /* may be NULL */
 	const struct vs_progress *progress; /* may be NULL */
-	uint32_t patience_ms;       /* a request is repeated for so long after VS_ERR_TIER_DOWN */
-	uint32_t first_patience_ms; /* and at most so long until one was answered; 0: briefly */
-	uint32_t threads;           /* that send requests at the same time; 0: only the caller's */
+	uint32_t retry_for_ms;       /* a request is repeated for so long after VS_ERR_TIER_DOWN */
+	uint32_t first_retry_for_ms; /* and at most so long until one was answered; 0: briefly */
+	uint32_t threads;            /* that send requests at the same time; 0: only the caller's */
 	struct inventory inventory;
 	bool has_answered;
 	char why[OBJSTORE_WHY_MAX]; /* of the last request or object that failed */

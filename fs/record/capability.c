@@ -29,7 +29,7 @@ static const struct {
 
 enum goal { GOAL_RELEASED, GOAL_SERVED, GOAL_ANSWERED };
 /* How long a silent holder is awaited. */
-enum patience { UNTIL_SILENT, UNTIL_FAILED_OVER, UNTIL_EXPIRED };
+enum retry_policy { UNTIL_SILENT, UNTIL_FAILED_OVER, UNTIL_EXPIRED };
 /* Who does not fail the recall. */
 enum pardon { PARDON_NOBODY, PARDON_SILENT, PARDON_ALL };
 #define FOR_EVER UINT32_MAX
@@ -37,7 +37,7 @@ enum pardon { PARDON_NOBODY, PARDON_SILENT, PARDON_ALL };
 static const struct terms {
 	enum callback_kind callback; /* 0: that for the release of the right */
 	enum goal goal;
-	enum patience patience;
+	enum retry_policy retry;
 	enum pardon pardon;
 	uint32_t keep_ms;  /* for which one that has served the callback may keep the right */
 	uint32_t limit_ms; /* 0: until a session would have expired; FOR_EVER: and while at work */
@@ -51,11 +51,11 @@ static const struct terms {
 			   .limit_ms = WITHHELD_MS},
 	[RECALL_SHOW] = {CALLBACK_SAVE, GOAL_SERVED, UNTIL_SILENT, .pardon = PARDON_ALL},
 	[RECALL_IDLE] = {CALLBACK_DISOWN, GOAL_SERVED, UNTIL_SILENT, .pardon = PARDON_ALL},
-	[RECALL_STORES] = {CALLBACK_SAVE, GOAL_SERVED, .patience = UNTIL_EXPIRED},
+	[RECALL_STORES] = {CALLBACK_SAVE, GOAL_SERVED, .retry = UNTIL_EXPIRED},
 	[RECALL_STORES_FOR_LOCK] = {CALLBACK_SAVE, GOAL_SERVED, UNTIL_EXPIRED,
 				    .limit_ms = FOR_EVER},
-	[RECALL_FLUSH] = {CALLBACK_FLUSH, GOAL_SERVED, .patience = UNTIL_FAILED_OVER},
-	[RECALL_ANSWER] = {CALLBACK_BUSY, GOAL_ANSWERED, .patience = UNTIL_EXPIRED},
+	[RECALL_FLUSH] = {CALLBACK_FLUSH, GOAL_SERVED, .retry = UNTIL_FAILED_OVER},
+	[RECALL_ANSWER] = {CALLBACK_BUSY, GOAL_ANSWERED, .retry = UNTIL_EXPIRED},
 	[RECALL_SILENT] = {CALLBACK_BUSY, GOAL_RELEASED, UNTIL_FAILED_OVER,
 			   .pardon = PARDON_SILENT},
 };
@@ -391,11 +391,11 @@ static enum vs_err VS_MUST_USE recall_from_holder(struct fs *fs, struct recaller
 			break;
 		if (state == HOLDER_AT_WORK && t->limit_ms == FOR_EVER)
 			w->waited = (struct run_clock){.mono_ms = fs_now_ms(fs)};
-		if (state == HOLDER_SILENT && t->patience != UNTIL_EXPIRED &&
-		    (t->patience == UNTIL_SILENT || !may_be_failing_over(fs, w->held.session)))
+		if (state == HOLDER_SILENT && t->retry != UNTIL_EXPIRED &&
+		    (t->retry == UNTIL_SILENT || !may_be_failing_over(fs, w->held.session)))
 			return VS_ERR_END;
 		/* A long wait ends when the replica stops, or has no majority. */
-		if (state != HOLDER_AT_WORK && t->patience == UNTIL_EXPIRED &&
+		if (state != HOLDER_AT_WORK && t->retry == UNTIL_EXPIRED &&
 		    w->waited.run_ms >= GAP_MS && replica_barrier(fs->replica))
 			return VS_ERR_END;
 		err = sleep_until_due(fs, w, next_pause_ms(w, state));

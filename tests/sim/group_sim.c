@@ -15,9 +15,9 @@
 #define LEASE_MS 3000u
 #define GRACE_MS 1500u
 #define READ_LEASE_MS 300u
-#define PATIENCE_NS UINT64_C(60000000000)
+#define TIMEOUT_NS UINT64_C(60000000000)
 /* A failed check before a rebuild is repeated after 60 s, and a restore is abandoned after 60 s. */
-#define LONG_PATIENCE_NS (5 * PATIENCE_NS)
+#define LONG_TIMEOUT_NS (5 * TIMEOUT_NS)
 #define BRIEF_RECOVERED_S 5u
 #define USERS_MAX 16u
 #define TINY_CACHE_BYTES 4096u
@@ -132,9 +132,9 @@ static void node_says(void *arg, uint32_t id, const char *text)
 
 /* Without faults step succeeds on node id before long; what: the promise that says so. */
 static void insist_for(struct group_sim *s, uint32_t id, enum vs_err (*step)(struct call *u),
-		       const char *what, uint64_t patience_ns)
+		       const char *what, uint64_t limit_ns)
 {
-	uint64_t until = coop_now_ns() + patience_ns;
+	uint64_t until = coop_now_ns() + limit_ns;
 
 	while (!s->failed) {
 		enum vs_err err = VS_ERR_STOPPED;
@@ -165,7 +165,7 @@ static void insist_for(struct group_sim *s, uint32_t id, enum vs_err (*step)(str
 static void insist(struct group_sim *s, uint32_t id, enum vs_err (*step)(struct call *u),
 		   const char *what)
 {
-	insist_for(s, id, step, what, PATIENCE_NS);
+	insist_for(s, id, step, what, TIMEOUT_NS);
 }
 
 static void insist_on_all(struct group_sim *s, enum vs_err (*step)(struct call *u),
@@ -304,7 +304,7 @@ static void cure_damage(struct group_sim *s)
 {
 	for (uint32_t i = 0; i < 2 * s->o.nodes; i++)
 		insist_for(s, 1 + i % s->o.nodes, group_damage_cured, "P6: the damage stays",
-			   LONG_PATIENCE_NS);
+			   LONG_TIMEOUT_NS);
 }
 
 static void check_tier(struct group_sim *s, struct rnd *rnd)
@@ -449,7 +449,7 @@ static void all_rounds(struct group_sim *s)
 	}
 	/* The victim's clock starts anew with each disk, which delays its sweeps. */
 	insist_for(s, s->weather.victim % s->o.nodes + 1, group_snapshots_delete,
-		   "P7: deleting snapshots fails", LONG_PATIENCE_NS);
+		   "P7: deleting snapshots fails", LONG_TIMEOUT_NS);
 	insist(s, 1, group_volumes_delete, "P7: deleting a volume fails");
 	insist(s, 1, group_delete_all, "P7: deleting fails");
 	insist_on_mounts(s, group_forget_all, "P6: no service");
@@ -458,7 +458,7 @@ static void all_rounds(struct group_sim *s)
 		return;
 	/* The leader may be the victim, whose clock must first reach the times of the others. */
 	insist_for(s, 1, group_tier_check_empty, "F85: packs are left",
-		   LONG_PATIENCE_NS + coop_now_ns());
+		   LONG_TIMEOUT_NS + coop_now_ns());
 }
 
 static char *last_events(const struct group_sim *s)

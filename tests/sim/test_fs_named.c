@@ -16,7 +16,7 @@
 
 #define OPERATIONS 150u
 #define NODES 3u
-#define PATIENCE_S 200u
+#define TIMEOUT_S 200u
 
 static uint64_t seed;
 
@@ -171,7 +171,7 @@ static void *user(void *arg)
 static void on_all(struct group *g, enum vs_err (*step)(struct group *g, uint32_t id))
 {
 	for (uint32_t second = 0, done = 0; done < NODES; second++) {
-		if (second == PATIENCE_S)
+		if (second == TIMEOUT_S)
 			inconsistent(NULL, "the cluster does not settle, or space has leaked");
 		coop_sleep(1);
 		weather_tend(&g->weather);

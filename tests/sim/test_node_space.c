@@ -21,7 +21,7 @@
 #define OK(e) assert_int_equal(e, VS_OK)
 #define MIB (UINT64_C(1) << 20)
 #define CHUNK (64u << 10)
-#define PATIENCE_NS UINT64_C(60000000000)
+#define TIMEOUT_NS UINT64_C(60000000000)
 #define CHUNKS 2048u
 
 static struct {
@@ -271,7 +271,7 @@ static void drop_log(void)
 /* Node 3 is connected, until so many bytes of a copy were sent. */
 static void let_copy(uint64_t bytes)
 {
-	uint64_t until = coop_now_ns() + PATIENCE_NS;
+	uint64_t until = coop_now_ns() + TIMEOUT_NS;
 
 	mesh_cut(g.m, 3, false);
 	for (; g.copied < bytes; usleep(20))
@@ -291,7 +291,7 @@ static void begin_copy(uint64_t seed, uint64_t mib)
 
 static void end_copy(void)
 {
-	uint64_t until = coop_now_ns() + PATIENCE_NS;
+	uint64_t until = coop_now_ns() + TIMEOUT_NS;
 
 	mesh_cut(g.m, 3, false);
 	for (; !mesh_wants_renewal(g.m, 3); usleep(10000))

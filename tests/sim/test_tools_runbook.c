@@ -22,7 +22,7 @@
 #define NODES 3u
 #define FILE_LEN 8000u
 #define SEGMENT_LEN (1u << 20)
-#define PATIENCE_S 300u /* of simulated time */
+#define TIMEOUT_S 300u /* of simulated time */
 
 static struct {
 	struct mesh *m;
@@ -259,7 +259,7 @@ static uint32_t unhealthy_node(void)
 
 static void end_healthy(void)
 {
-	for (uint32_t s = 0; s < PATIENCE_S && unhealthy_node(); s++)
+	for (uint32_t s = 0; s < TIMEOUT_S && unhealthy_node(); s++)
 		run(1);
 	if (unhealthy_node())
 		fail_with_status(unhealthy_node(), "health");

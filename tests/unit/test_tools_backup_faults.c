@@ -389,7 +389,7 @@ static enum vs_err restore(struct repository *r, const struct listed_backup *lis
 
 static struct repository reader(void)
 {
-	return (struct repository){.objects = &place, .patience_ms = 1, .threads = site.threads};
+	return (struct repository){.objects = &place, .retry_for_ms = 1, .threads = site.threads};
 }
 
 static enum vs_err restore_newest(void)

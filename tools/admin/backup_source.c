@@ -13,7 +13,7 @@
 #include <sys/stat.h>
 
 #define SERIES_LEN 16u
-#define PATIENCE_TIMEOUTS 10u /* a restore that gives up has to begin again */
+#define RETRY_TIMEOUTS 10u /* a restore that gives up has to begin again */
 
 bool backup_source_is_place(const char *name)
 {
@@ -105,14 +105,13 @@ static enum admin_exit open_place(struct backup_source *s)
 		err = VS_ERR_NAMETOOLONG;
 	if (rc)
 		return rc;
-	s->repository =
-		(struct repository){.keys = s->keys,
-				    .progress = &s->progress,
-				    .patience_ms = timeout_ms < UINT32_MAX / PATIENCE_TIMEOUTS
-							   ? PATIENCE_TIMEOUTS * timeout_ms
-							   : UINT32_MAX,
-				    .first_patience_ms = timeout_ms,
-				    .threads = REPOSITORY_THREADS_MAX};
+	s->repository = (struct repository){.keys = s->keys,
+					    .progress = &s->progress,
+					    .retry_for_ms = timeout_ms < UINT32_MAX / RETRY_TIMEOUTS
+								    ? RETRY_TIMEOUTS * timeout_ms
+								    : UINT32_MAX,
+					    .first_retry_for_ms = timeout_ms,
+					    .threads = REPOSITORY_THREADS_MAX};
 	if (!err)
 		err = backup_place_open(&address, timeout_ms, &never, &s->repository.objects);
 	if (!err && s->deleted)

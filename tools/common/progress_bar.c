@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #define WIDTH 24u
-#define PATIENCE_MS 1000u
+#define DELAY_MS 1000u
 
 void bar_init(struct bar *b, const char *name)
 {
@@ -25,7 +25,7 @@ void bar_update(struct bar *b, uint64_t done, uint64_t total)
 	unsigned full;
 	double part;
 
-	if (!b->terminal || spent < PATIENCE_MS)
+	if (!b->terminal || spent < DELAY_MS)
 		return;
 	b->shown = true;
 	if (b->bytes)

@@ -15,9 +15,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define PROGRESS_MS 200u      /* between PROGRESS frames */
-#define PATIENCE_MS 86400000u /* with the client of a stream */
-#define THREADS_MIN 2u        /* the others start when they are needed */
+#define PROGRESS_MS 200u            /* between PROGRESS frames */
+#define STREAM_TIMEOUT_MS 86400000u /* with the client of a stream */
+#define THREADS_MIN 2u              /* the others start when they are needed */
 #define LISTEN_RETRY_MS 1000
 
 /* The thread of a remote caller. */
@@ -103,7 +103,7 @@ static enum vs_err send_frame(struct admin_stream *s, uint16_t type, struct byte
 	enum vs_err err;
 
 	mutex_lock(&s->sending);
-	err = admin_send_until(s->fd, type, payload, PATIENCE_MS, s->stop);
+	err = admin_send_until(s->fd, type, payload, STREAM_TIMEOUT_MS, s->stop);
 	mutex_unlock(&s->sending);
 	return err;
 }
@@ -138,7 +138,7 @@ enum vs_err admin_stream_receive(struct admin_stream *s, struct admin_frame *out
 	enum vs_err err;
 
 	s->awaited = false;
-	err = admin_receive(s->fd, PATIENCE_MS, s->stop, out);
+	err = admin_receive(s->fd, STREAM_TIMEOUT_MS, s->stop, out);
 	return !err && out->type != ADMIN_DATA ? VS_ERR_BAD_FRAME : err;
 }
 

@@ -44,8 +44,8 @@ enum vs_err backup_visit_begin(struct backup_visit *v, const struct vs_progress 
 	enum vs_err err;
 
 	v->repository = (struct repository){.progress = progress,
-					    .patience_ms = site->timeout_ms,
-					    .first_patience_ms = site->timeout_ms,
+					    .retry_for_ms = site->timeout_ms,
+					    .first_retry_for_ms = site->timeout_ms,
 					    .threads = site->threads};
 	err = choose_key(v);
 	if (!err)

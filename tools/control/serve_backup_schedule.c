@@ -149,7 +149,7 @@ static enum vs_err check_place(const struct admin_commands *c, const struct back
 {
 	static const atomic_bool never = false;
 	const struct objstore_address *place = &s->place;
-	struct repository r = {.progress = progress, .patience_ms = PROBE_MS};
+	struct repository r = {.progress = progress, .retry_for_ms = PROBE_MS};
 	char *why = change->why;
 	struct tier_state tier;
 	bool is_new = false;
@@ -207,7 +207,7 @@ static enum vs_err delete_backup(const struct admin_commands *c, const struct ba
 				 const char *id, const struct vs_progress *progress, char *why)
 {
 	static const atomic_bool never = false;
-	struct repository r = {.progress = progress, .patience_ms = PROBE_MS};
+	struct repository r = {.progress = progress, .retry_for_ms = PROBE_MS};
 	const struct listed_backup *b = NULL;
 	char name[MANIFEST_NAME_MAX];
 	uint64_t series = 0;

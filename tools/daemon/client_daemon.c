@@ -261,7 +261,7 @@ static void stopping(void *arg)
 {
 	struct client_daemon *d = arg;
 
-	client_hurry(d->client, process_stop_patience_ms(&d->process));
+	client_hurry(d->client, process_stop_timeout_ms(&d->process));
 	stop_admin(d);
 }
 

@@ -585,7 +585,7 @@ static void stopping(void *arg)
 
 	replica_replacer_stop(d->replica);
 	shutdown_guard_start(&d->guard, replica_node(d->replica),
-			     process_stop_patience_ms(&d->process));
+			     process_stop_timeout_ms(&d->process));
 	/* Before the mount goes: an S3 request may be waiting for the kernel. */
 	(void)worker_stop(&d->s3_retry);
 	endpoint_stop(&d->s3);

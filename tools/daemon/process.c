@@ -335,7 +335,7 @@ static void *wait_for_signal(void *arg)
 	return NULL;
 }
 
-uint32_t process_stop_patience_ms(const struct process *p)
+uint32_t process_stop_timeout_ms(const struct process *p)
 {
 	enum { MOST_S = 30 }; /* a session lasts no longer */
 	const uint32_t timeout_s = p->config.cluster.timeout_s;

@@ -79,6 +79,6 @@ void process_stop(struct process *p);
 /* The last step: log the result of the last commit and close the log.  Returns the exit status. */
 enum daemon_exit process_finish(struct process *p, enum daemon_exit status, enum vs_err commit);
 /* How long a stop that begins now should wait for a majority, at least. */
-uint32_t process_stop_patience_ms(const struct process *p);
+uint32_t process_stop_timeout_ms(const struct process *p);
 
 #endif

@@ -23,8 +23,7 @@ static void *guard_main(void *arg)
 {
 	struct shutdown_guard *g = arg;
 
-	for (uint32_t ms = 0; ms < g->patience_ms;
-	     ms = reaches_leader(g->node) ? 0 : ms + POLL_MS) {
+	for (uint32_t ms = 0; ms < g->timeout_ms; ms = reaches_leader(g->node) ? 0 : ms + POLL_MS) {
 		usleep(POLL_MS * 1000);
 		if (atomic_load(&g->done))
 			return NULL;
@@ -35,10 +34,10 @@ static void *guard_main(void *arg)
 	return NULL;
 }
 
-void shutdown_guard_start(struct shutdown_guard *g, struct node *node, uint32_t patience_ms)
+void shutdown_guard_start(struct shutdown_guard *g, struct node *node, uint32_t timeout_ms)
 {
 	g->node = node;
-	g->patience_ms = patience_ms > LEADERLESS_MS ? patience_ms : LEADERLESS_MS;
+	g->timeout_ms = timeout_ms > LEADERLESS_MS ? timeout_ms : LEADERLESS_MS;
 	if (node && pthread_create(&g->thread, NULL, guard_main, g))
 		g->node = NULL;
 }

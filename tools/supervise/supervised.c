@@ -33,7 +33,7 @@ static bool resumes;
 static atomic_bool serves;
 static _Atomic enum course course;
 static struct worker stand_in;
-static uint64_t patience_ms;
+static uint64_t wait_left_ms;
 
 struct supervision *supervised_map(int fd)
 {
@@ -64,8 +64,8 @@ static uint32_t stand_in_step(void *unused, bool timed_out)
 	    (sigismember(&pending, SIGTERM) || sigismember(&pending, SIGINT) ||
 	     sigismember(&pending, SIGHUP)))
 		supervised_note_signal();
-	if (patience_ms >= POLL_MS) {
-		patience_ms -= POLL_MS;
+	if (wait_left_ms >= POLL_MS) {
+		wait_left_ms -= POLL_MS;
 		return POLL_MS;
 	}
 	if (poll(&(struct pollfd){.fd = SUPERVISION_FD_DEVICE}, 1, 0) > 0)
@@ -206,7 +206,7 @@ bool supervised_succeed(struct config *config)
 	/* This worker could not recall what the last one has let the kernel cache (grant.h). */
 	if (config->cluster.node || config->client.seed_count)
 		usleep(config->lease_ms / 3 * 1000);
-	patience_ms = config->cluster.timeout_s * UINT64_C(1000);
+	wait_left_ms = config->cluster.timeout_s * UINT64_C(1000);
 	return start_stand_in();
 }
 

@@ -213,7 +213,7 @@ enum vs_err tier_backup_write(struct tier *t, const struct tier_state *st, struc
 	b.place.r.progress = &progress;
 	/* Waiting does not help with data that the bucket is known to fail on. */
 	if (!tier_check_deferred(t, (struct chunk_id){0, 0}, st->next))
-		b.place.r.patience_ms = t->config.timeout_ms;
+		b.place.r.retry_for_ms = t->config.timeout_ms;
 	if (!err)
 		err = begin(&b, c);
 	if (!err)

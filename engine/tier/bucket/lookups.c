@@ -100,7 +100,7 @@ static struct lookup *find(struct lookups *all, const char *name) REQUIRES(all->
 	return oldest;
 }
 
-enum vs_err lookups_ask(struct lookups *all, const char *name, uint32_t patience_ms)
+enum vs_err lookups_ask(struct lookups *all, const char *name, uint32_t wait_ms)
 {
 	const uint64_t now_ms = all->now_ms();
 	enum vs_err err = VS_ERR_TIMEOUT;
@@ -125,7 +125,7 @@ enum vs_err lookups_ask(struct lookups *all, const char *name, uint32_t patience
 			ask(l);
 	}
 	mutex_lock(&all->mutex);
-	while (l->state == ASKING && all->now_ms() <= now_ms + patience_ms)
+	while (l->state == ASKING && all->now_ms() <= now_ms + wait_ms)
 		(void)cond_wait_ms(&all->answered, &all->mutex, POLL_MS);
 	if (l->state == ANSWERED) {
 		err = l->err;

@@ -19,6 +19,6 @@ struct lookups *lookups_new(lookup_fn *fn, void *arg, uint64_t (*now_ms)(void));
 void lookups_join(struct lookups *all);
 void lookups_free(struct lookups *all);
 /* The result of fn.  VS_ERR_TIMEOUT: the call goes on; _BUSY: too many do. */
-enum vs_err VS_MUST_USE lookups_ask(struct lookups *all, const char *name, uint32_t patience_ms);
+enum vs_err VS_MUST_USE lookups_ask(struct lookups *all, const char *name, uint32_t wait_ms);
 
 #endif

@@ -9,7 +9,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define PATIENCE_DIVISOR 8u /* of the timeout, so that writers do not run into it */
+#define WAIT_DIVISOR 8u /* of the timeout, so that writers do not run into it */
 /* A node that has handed over is no candidate for so many timeouts, or two would take turns. */
 #define REST_TIMEOUTS 20u
 
@@ -48,7 +48,7 @@ enum vs_err tier_handover_ask(struct tier *t, const struct tier_state *st)
 		return VS_OK;
 	}
 	if (!h->ask_ns)
-		h->ask_ns = now + timeout_ns / PATIENCE_DIVISOR;
+		h->ask_ns = now + timeout_ns / WAIT_DIVISOR;
 	if (now < h->ask_ns) {
 		if (h->request)
 			transfer_if_answered(t);

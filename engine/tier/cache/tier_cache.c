@@ -19,8 +19,8 @@
 #define DEMAND_MS 1000u /* between two announcements that writers wait */
 #define USE_SLOTS 65536u
 #define FOUND_SLOTS 256u
-#define PATIENCE_DIVISOR 8u /* of the timeout, for one answer of the bucket */
-#define SLOW_AFTER 2u       /* such periods; then the proof goes on in the background */
+#define WAIT_DIVISOR 8u /* of the timeout, for one answer of the bucket */
+#define SLOW_AFTER 2u   /* such periods; then the proof goes on in the background */
 #define SLOW_MAX 4u
 #define OTHER_UPLOAD (UINT64_C(1) << 32) /* a step of TIER_PROGRESS that is not for a pack */
 
@@ -284,13 +284,13 @@ static bool is_out(const struct tier *t)
  * Only time without progress counts.  VS_ERR_STALE: it is slow.  A pinned segment goes only as a
  * whole, so its proofs are awaited.
  */
-static enum vs_err await_proof(const struct proof *p, const char *name, uint32_t patience_ms)
+static enum vs_err await_proof(const struct proof *p, const char *name, uint32_t wait_ms)
 {
 	struct tier *t = p->t;
 
 	for (uint32_t waits = 0; p->pinned || waits < SLOW_AFTER; waits++) {
 		const uint64_t before = bucket_download_progress(t);
-		enum vs_err err = lookups_ask(t->lookups, name, patience_ms);
+		enum vs_err err = lookups_ask(t->lookups, name, wait_ms);
 
 		if (err != VS_ERR_TIMEOUT || t->stop || bucket_download_progress(t) == before)
 			return err;
@@ -345,8 +345,7 @@ static bool has_failed_for_long(struct tier *t, uint64_t asked_ms)
 	return clock_mono_ms() - c->failing_ms >= t->config.timeout_ms / 2;
 }
 
-static bool returns_other_pack(const struct proof *p, const struct pack_id *id,
-			       uint32_t patience_ms)
+static bool returns_other_pack(const struct proof *p, const struct pack_id *id, uint32_t wait_ms)
 {
 	struct pack *other = malloc(sizeof *other);
 	char name[PACK_NAME_MAX];
@@ -357,7 +356,7 @@ static bool returns_other_pack(const struct proof *p, const struct pack_id *id,
 		err = pack_from(p->t->store, pack_end(other), other);
 	if (!err) {
 		pack_name(p->tier, &other->id, name);
-		err = await_proof(p, name, patience_ms);
+		err = await_proof(p, name, wait_ms);
 	}
 	free(other);
 	return !err || err == VS_ERR_STALE;
@@ -367,22 +366,21 @@ static bool returns_other_pack(const struct proof *p, const struct pack_id *id,
 static enum vs_err prove(struct proof *p, const struct pack_id *id, const char *name)
 {
 	struct tier *t = p->t;
-	const uint32_t patience_ms = t->config.timeout_ms / PATIENCE_DIVISOR;
+	const uint32_t wait_ms = t->config.timeout_ms / WAIT_DIVISOR;
 	const uint64_t asked_ms = clock_mono_ms();
 	enum vs_err err;
 
 	if (!p->pinned && awaits_slow(t->cache, id))
 		return VS_ERR_STALE;
-	err = await_proof(p, name, patience_ms);
+	err = await_proof(p, name, wait_ms);
 	if (err == VS_ERR_STALE && !p->pinned)
 		t->cache->slow[t->cache->slow_count++] = *id;
 	if (!err || err == VS_ERR_STALE || err == VS_ERR_NOENT ||
 	    (err == VS_ERR_TIER_REFUSED && p->listed))
 		return err;
-	p->listed = !lookups_ask(t->lookups, "", patience_ms);
+	p->listed = !lookups_ask(t->lookups, "", wait_ms);
 	if (!p->listed) {
-		p->late =
-			!has_failed_for_long(t, asked_ms) || returns_other_pack(p, id, patience_ms);
+		p->late = !has_failed_for_long(t, asked_ms) || returns_other_pack(p, id, wait_ms);
 		if (!p->late)
 			t->cache->outage_until_ms = clock_mono_ms() + REST_MS;
 		return err;

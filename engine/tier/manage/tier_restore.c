@@ -38,7 +38,7 @@ enum vs_err tier_restore_open(const struct tier_config *config, char *why,
 	r->config = config;
 	r->why = why;
 	r->repository =
-		(struct repository){.keys = config->keys, .patience_ms = config->timeout_ms};
+		(struct repository){.keys = config->keys, .retry_for_ms = config->timeout_ms};
 	err = config->open(config->arg, &config->address, config->timeout_ms, &r->stop,
 			   &r->repository.objects);
 	if (!err)

@@ -185,7 +185,7 @@ schedule --now >waiting-backup 2>&1 &
 backup=$!
 veristore-admin restore --list s3://backups/files -o "tier-endpoint=http://$CL_IP:9001" >waiting-restore 2>&1 &
 restore=$!
-sleep 7 # longer than the patience with a new place
+sleep 7 # longer than the retries at a new place
 vs_mount "s3=$CL_IP:9001"
 wait "$backup" || fail "the backup has not waited: $(cat waiting-backup)"
 wait "$restore" || fail "the restore has not waited: $(cat waiting-restore)"

@@ -5,7 +5,7 @@
 . "$SRC/tests/mount/lib_cluster.sh"
 . "$SRC/tests/mount/lib_client.sh"
 
-# The outage outlasts the patience of a mount that has nothing to lose.
+# The outage outlasts the timeout of a mount that has nothing to lose.
 stop_and_resume() # MOUNT PID MEMBER...
 {
 	local n

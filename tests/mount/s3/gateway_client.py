@@ -11,7 +11,7 @@ import xml.etree.ElementTree as tree
 import zlib
 
 ALGORITHM = "AWS4-HMAC-SHA256"
-PATIENCE_S = 120
+TIMEOUT_S = 120
 
 
 def sha256(data):
@@ -31,7 +31,7 @@ def etag_of(data):
 
 
 def until(what, condition):
-    end = time.monotonic() + PATIENCE_S
+    end = time.monotonic() + TIMEOUT_S
     while not condition():
         assert time.monotonic() < end, "still not true: " + what
         time.sleep(0.05)
@@ -103,7 +103,7 @@ class Client:
         self.agent = {"user-agent": "test"}
 
     def connect(self):
-        return http.client.HTTPConnection(self.address, timeout=PATIENCE_S)
+        return http.client.HTTPConnection(self.address, timeout=TIMEOUT_S)
 
     def prepare(self, method, path, body=b"", query=None, headers=None, payload=None, age_s=0):
         """The URI and the headers of a request, and its signer."""

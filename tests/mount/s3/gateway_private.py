@@ -11,7 +11,7 @@ import subprocess
 import sys
 import time
 
-from gateway_client import PATIENCE_S, Client, Reply, admin, etag_of, until
+from gateway_client import TIMEOUT_S, Client, Reply, admin, etag_of, until
 
 ADDRESS = "127.0.0.1:9000"
 DATA, MNT = sys.argv[1:3]
@@ -277,7 +277,7 @@ def framing():
                  "Transfer-Encoding: gzip, chunked", "Transfer-Encoding: chunked\r\nTransfer-Encoding: identity",
                  "A: b\rContent-Length: @", "Content-: @\r\n Length"):
         body = ("0\r\n\r\n" if "Transfer-Encoding:" in head else "") + hidden
-        with socket.create_connection(("127.0.0.1", 9000), PATIENCE_S) as sock:
+        with socket.create_connection(("127.0.0.1", 9000), TIMEOUT_S) as sock:
             sock.sendall(f"PUT /a/k HTTP/1.1\r\nHost: a\r\n{head.replace('@', str(len(body)))}\r\n\r\n{body}".encode())
             assert re.findall(rb"HTTP/1.1 (\d+)", sock.makefile("rb").read()) == [b"400"], head
 

@@ -17,7 +17,7 @@ import threading
 import time
 
 import gateway_mappings
-from gateway_client import ALGORITHM, PATIENCE_S, Client, Reply, admin, aws_chunked, crc32, etag_of, until
+from gateway_client import ALGORITHM, TIMEOUT_S, Client, Reply, admin, aws_chunked, crc32, etag_of, until
 
 ADDRESS, DATA, MNT = sys.argv[1:4]
 MIB = 1 << 20
@@ -1274,7 +1274,7 @@ def is_closed(sock):
 
 def connect():
     host, port = ADDRESS.split(":")
-    return socket.create_connection((host, int(port)), PATIENCE_S)
+    return socket.create_connection((host, int(port)), TIMEOUT_S)
 
 
 def connection_limit():

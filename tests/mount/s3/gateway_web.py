@@ -11,7 +11,7 @@ import sys
 import threading
 import time
 
-from gateway_client import PATIENCE_S, Client, Reply, admin, crc32, etag_of, query_text
+from gateway_client import TIMEOUT_S, Client, Reply, admin, crc32, etag_of, query_text
 
 ADDRESS, ORIGIN = "127.0.0.1:9000", "http://127.0.0.1:9001"
 DATA, MNT = sys.argv[1:3]
@@ -581,7 +581,7 @@ def browser():
                            *(["--no-sandbox"] if os.geteuid() == 0 else []), ORIGIN],
                           cwd="/", start_new_session=True) as chromium:
         try:
-            report = reports.get(timeout=2 * PATIENCE_S)
+            report = reports.get(timeout=2 * TIMEOUT_S)
         finally:
             os.killpg(chromium.pid, signal.SIGKILL)
     assert report == {"put": [200, True], "form": [204, True], "without_rule": None, "public": 7, "private": 0,

@@ -3,7 +3,7 @@
  * protected by a signed Content-MD5, which the server checks, in place of a payload hash.
  *
  * A silent connection is abandoned long before the timeout, so that the caller can try a new one.
- * That patience grows after each such failure, and follows the server's delays after a success.
+ * That idle timeout grows after each such failure, and follows the server's delays after a success.
  */
 #include "engine/base/array.h"
 #include "engine/base/clock.h"
@@ -29,9 +29,9 @@
 #define TRANSFER_BUFFER (256L << 10)
 #define REUSE_S 25L
 #define MD5_LEN 16u
-#define CORRECTIONS_MAX 3u  /* of one request: the host, the region and the time */
-#define PATIENCE_DIVISOR 6u /* of the timeout */
-#define PATIENCE_MIN_MS 1000u
+#define CORRECTIONS_MAX 3u /* of one request: the host, the region and the time */
+#define IDLE_DIVISOR 6u    /* of the timeout */
+#define IDLE_MIN_MS 1000u
 #define UNSENT_BYTES (128 << 10)
 /* A server or proxy may have acknowledged so much of an upload, and still be reading it. */
 #define UNREAD_BYTES (256u << 10)
@@ -45,7 +45,7 @@ struct s3 {
 	char prefix[OBJSTORE_URL_MAX + 1]; /* empty, or ends with a slash */
 	_Atomic enum md5_check md5_check;  /* what the server does with Content-MD5 */
 	uint32_t timeout_ms;
-	_Atomic uint64_t patience_ms[2]; /* without a body, and with one; 0: no reply yet */
+	_Atomic uint64_t idle_timeout_ms[2]; /* without a body, and with one; 0: no reply yet */
 	_Atomic int64_t overdue_certificate_s, clock_ahead_s;
 	const atomic_bool *stop;
 	struct mutex mutex;
@@ -70,7 +70,7 @@ struct request {
 	curl_socket_t socket;
 	long status;
 	long verify_result; /* of the server's certificate: an X509_V_ code */
-	uint64_t patience_ms, heard_ms, longest_silence_ms;
+	uint64_t idle_timeout_ms, heard_ms, longest_silence_ms;
 	curl_off_t up, down; /* bytes so far */
 	uint32_t segments;   /* of TCP */
 	char content_range[64], expiration[16];
@@ -207,7 +207,7 @@ static int watch_progress(void *arg, curl_off_t down_total, curl_off_t down, cur
 		r->s3->base.received++;
 	r->up = up;
 	r->down = down;
-	return *r->s3->stop || now - r->heard_ms >= r->patience_ms + reading_ms(r);
+	return *r->s3->stop || now - r->heard_ms >= r->idle_timeout_ms + reading_ms(r);
 }
 
 /* Megabytes in the kernel's send buffer would make a slow upload look like a silent one. */
@@ -383,13 +383,13 @@ static uint64_t larger(uint64_t a, uint64_t b)
 static CURLcode transfer(struct request *r)
 {
 	struct s3 *s = r->s3;
-	_Atomic uint64_t *patience_ms = &s->patience_ms[r->body.len != 0];
-	const uint64_t least_ms = larger(s->timeout_ms / PATIENCE_DIVISOR, PATIENCE_MIN_MS);
+	_Atomic uint64_t *idle_timeout_ms = &s->idle_timeout_ms[r->body.len != 0];
+	const uint64_t least_ms = larger(s->timeout_ms / IDLE_DIVISOR, IDLE_MIN_MS);
 	CURLcode code;
 
-	r->patience_ms = *patience_ms;
-	if (!r->patience_ms || r->patience_ms > s->timeout_ms)
-		r->patience_ms = s->timeout_ms;
+	r->idle_timeout_ms = *idle_timeout_ms;
+	if (!r->idle_timeout_ms || r->idle_timeout_ms > s->timeout_ms)
+		r->idle_timeout_ms = s->timeout_ms;
 	if (curl_easy_getinfo(r->curl, CURLINFO_ACTIVESOCKET, &r->socket))
 		r->socket = CURL_SOCKET_BAD;
 	r->up = r->down = 0;
@@ -397,11 +397,11 @@ static CURLcode transfer(struct request *r)
 	r->heard_ms = clock_mono_ms();
 	code = curl_easy_perform(r->curl);
 	if (code == CURLE_ABORTED_BY_CALLBACK) {
-		*patience_ms = 4 * r->patience_ms;
+		*idle_timeout_ms = 4 * r->idle_timeout_ms;
 		close_idle_handles(s); /* a router that forgot one connection forgot them all */
 	} else if (!code) {
-		*patience_ms =
-			larger(least_ms, larger(2 * r->longest_silence_ms, *patience_ms * 3 / 4));
+		*idle_timeout_ms = larger(least_ms, larger(2 * r->longest_silence_ms,
+							   *idle_timeout_ms * 3 / 4));
 	}
 	return code;
 }

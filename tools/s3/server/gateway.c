@@ -21,8 +21,8 @@
 #define DISCARD_MAX (UINT64_C(64) << 20) /* of a refused body, so that the client hears why */
 #define SYNC_BYTES (UINT64_C(4) << 20)
 #define DRAIN_MS 5000u
-#define PATIENCE_MS 5000u                /* before the reply of a slow operation begins */
-#define PATIENCE_MAX_MS 45000u           /* clients and proxies usually wait for a minute */
+#define REPLY_DELAY_MS 5000u             /* before the reply of a slow operation begins */
+#define REPLY_DELAY_MAX_MS 45000u        /* clients and proxies usually wait for a minute */
 #define FIRST_REQUEST_NS (2 * SECOND_NS) /* to get admitted, before it counts as idle */
 #define SPARE_CONNECTIONS_MIN 8u
 #define POLL_MS 10u
@@ -267,15 +267,15 @@ static struct MHD_Response *response_of(struct exchange *x)
  * After status 200, a failure can only break the connection, which hides its cause.  So an outage
  * gets its real status first, and HTTP/1.0 always does.
  */
-static uint32_t patience_ms(const struct exchange *x, const char *version)
+static uint32_t reply_delay_ms(const struct exchange *x, const char *version)
 {
 	const uint64_t outage_ms = 2 * (uint64_t)x->host->gate.timeout_ms;
 
 	if (!strcmp(version, MHD_HTTP_VERSION_1_0))
 		return SLOW_FOREVER;
-	if (outage_ms < PATIENCE_MS)
-		return PATIENCE_MS;
-	return outage_ms < PATIENCE_MAX_MS ? (uint32_t)outage_ms : PATIENCE_MAX_MS;
+	if (outage_ms < REPLY_DELAY_MS)
+		return REPLY_DELAY_MS;
+	return outage_ms < REPLY_DELAY_MAX_MS ? (uint32_t)outage_ms : REPLY_DELAY_MAX_MS;
 }
 
 static bool ends_connection(const struct exchange *x)
@@ -287,7 +287,7 @@ static bool ends_connection(const struct exchange *x)
 static enum MHD_Result respond(struct MHD_Connection *connection, struct exchange *x,
 			       const char *version)
 {
-	const bool finished = slow_finish(x, patience_ms(x, version));
+	const bool finished = slow_finish(x, reply_delay_ms(x, version));
 	struct MHD_Response *response =
 		finished ? response_of(x)
 			 : MHD_create_response_from_callback(slow_len(x), SLOW_BYTES, on_slow_read,

@@ -34,9 +34,9 @@ static bool await(struct slow *s, int ms)
 	return s->joined;
 }
 
-bool slow_finish(struct exchange *x, uint32_t patience_ms)
+bool slow_finish(struct exchange *x, uint32_t reply_delay_ms)
 {
-	struct slow *s = patience_ms != SLOW_FOREVER && !x->fault && x->route &&
+	struct slow *s = reply_delay_ms != SLOW_FOREVER && !x->fault && x->route &&
 					 (x->route->flags & ROUTE_SLOW)
 				 ? calloc(1, sizeof *s)
 				 : NULL;
@@ -48,7 +48,7 @@ bool slow_finish(struct exchange *x, uint32_t patience_ms)
 			s->len += RESULT_GROWTH * (uint64_t)x->call.document.len;
 		s->done = eventfd(0, EFD_CLOEXEC);
 		if (s->done >= 0 && !pthread_create(&s->thread, NULL, finish, x))
-			return await(s, (int)patience_ms);
+			return await(s, (int)reply_delay_ms);
 		s->joined = true;
 	}
 	exchange_finish(x);

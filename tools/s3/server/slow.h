@@ -14,8 +14,8 @@
 
 #define SLOW_FOREVER UINT32_MAX
 
-/* exchange_finish, but wait patience_ms at most.  False: it goes on, and slow_read has the body. */
-bool slow_finish(struct exchange *x, uint32_t patience_ms);
+/* exchange_finish, but wait reply_delay_ms at most.  False: slow_read has the body later. */
+bool slow_finish(struct exchange *x, uint32_t reply_delay_ms);
 uint64_t slow_len(const struct exchange *x);
 /* The bytes of the body from `at` on, within a second.  0: break off the connection. */
 size_t slow_read(struct exchange *x, uint64_t at, char *buf, size_t max);
