@@ -18,6 +18,8 @@ void coherence_watch(struct fs *fs, bool on);
 
 /* Whether there are other nodes.  For the kernel's interface, which is set up differently then. */
 bool vfs_shared(const struct fs *fs);
+/* False if that session is certain to have ended. */
+bool coherence_session_may_live(const struct fs *fs, uint64_t session);
 /* Return when this node has all that was acknowledged on any (P4).  As replica_barrier. */
 enum vs_err VS_MUST_USE vfs_fresh(struct fs *fs);
 

@@ -90,7 +90,7 @@ enum vs_err vfs_restore_discard(struct fs *fs, uint64_t top, const struct vs_pro
 
 bool restore_is_in_use(struct fs *fs, const struct staging_mark *mark, uint64_t within_ns)
 {
-	return mark->session && (vfs_shared(fs) || mark->session == fs->session) &&
+	return mark->session && coherence_session_may_live(fs, mark->session) &&
 	       !keyspace_has_expired(fs->keys, EXPIRY_STAGING, mark->top, mark->used_ns, within_ns);
 }
 
