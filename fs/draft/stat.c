@@ -56,8 +56,8 @@ static enum vs_err VS_MUST_USE read_attr(struct fs *fs, uint64_t id, const struc
 		overlay(fs, d, &o, out);
 	out->volatile_ |= unreported_has_updates(fs, id);
 	if ((o.flags & OBJECT_RESERVED) && !object_reserve_get(fs->keys, id, &r) &&
-	    out->blocks < (o.alloc_bytes + r.held) / 512)
-		out->blocks = (o.alloc_bytes + r.held) / 512;
+	    out->blocks < (o.alloc_bytes + r.held + 511) / 512)
+		out->blocks = (o.alloc_bytes + r.held + 511) / 512;
 	return VS_OK;
 }
 

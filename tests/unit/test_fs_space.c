@@ -139,6 +139,22 @@ static void kept_on_a_full_disk(void **state)
 	world_free(&w);
 }
 
+/* du rounds up from the sectors, and has to agree with a volume's usage. */
+static void a_partial_sector_counts_beside_a_reservation(void **state)
+{
+	struct vfs_handle *h;
+	struct world w;
+
+	(void)state;
+	world_new(&w, 1);
+	h = create(&w, ROOT, "f");
+	OK(vfs_write(w.fs, &w.c, h, 0, bytes, BLOCK + 1, false));
+	OK(vfs_fallocate(w.fs, &w.c, h, KEEP, 2 * BLOCK, BLOCK));
+	close_handle(&w, h);
+	assert_int_equal(attr_of(&w, id_of(&w, ROOT, "f")).blocks, 2 * BLOCK / 512 + 1);
+	world_free(&w);
+}
+
 /* Files get this far when df counts garbage that is spread too thinly to be cleaned. */
 static void fill_store(struct world *w)
 {
@@ -322,6 +338,7 @@ int main(void)
 		cmocka_unit_test(ranges),
 		cmocka_unit_test(too_many_ranges),
 		cmocka_unit_test(kept_on_a_full_disk),
+		cmocka_unit_test(a_partial_sector_counts_beside_a_reservation),
 		cmocka_unit_test(truncation_works_on_a_full_disk),
 		cmocka_unit_test(the_edges_of_a_hole_fail_early_on_a_full_disk),
 		cmocka_unit_test(a_truncation_waits_with_writes_that_do_not_fit),
