@@ -153,7 +153,8 @@ static enum vs_err VS_MUST_USE txn_copy_access(struct pair *p, struct txn *t)
 	const uint32_t flags = (now->flags ^ then->flags) & OBJECT_USER_FLAGS;
 	const bool may_widen = now->uid != then->uid || now->gid != then->gid ||
 			       ((now->flags | then->flags) & OBJECT_HAS_ACL) ||
-			       (then->mode & ~now->mode & PERMISSIONS);
+			       (then->mode & ~now->mode & PERMISSIONS) ||
+			       (now->mode & ~then->mode & S_ISVTX);
 
 	p->opens = t;
 	if (!err && p->access_differs && may_widen && !(err = snapshot_walk(&tree)))
