@@ -3,6 +3,7 @@
 #include "engine/base/assert.h"
 #include "engine/base/clock.h"
 #include "engine/base/lack.h"
+#include "fs/coherence/coherence.h"
 #include "fs/fuse/held_lock.h"
 #include "tools/common/advice.h"
 #include "tools/common/file_limit.h"
@@ -486,7 +487,7 @@ enum daemon_exit process_serve(struct process *p)
 	}
 	supervised_stand_down();
 	err = mount_run(p->mount);
-	if (keeps_device_number(p))
+	if (vfs_shared(p->fs) || keeps_device_number(p)) /* a cluster knows its locks by itself */
 		held_lock_kill_users(p->fs, mount_minor(p->mount), log_killed);
 	if (err) {
 		logfile(LOG_ID_STOP_FAILED, "%s: %s", p->place.path, vs_err_text(err));
