@@ -23,7 +23,7 @@ struct cached_uid {
 	bool has_former; /* a request that the kernel has checked against it may be under way */
 };
 
-/* *a is about to be sent.  is_ordered: under the inode's lock, which those checks hold too. */
+/* *a is about to be sent.  is_ordered: under the kernel's lock, which those checks hold too. */
 void cached_uid_note(struct fs *fs, const struct vfs_attr *a, bool is_ordered);
 /* Call before a change of object id that a kernel lets only its owner make.  VS_ERR_STALE. */
 enum vs_err VS_MUST_USE cached_uid_check(struct fs *fs, const struct vfs_call *c, uint64_t id,

@@ -72,7 +72,7 @@ static size_t capacity(const struct inflight_slot *s)
 }
 
 /*
- * On a single node the kernel holds the inode's lock during these, and places each write.  In a
+ * On a single node the kernel holds its inode lock during these, and places each write.  In a
  * cluster only a write-back is checked against the changes of other mounts (V12).
  */
 static bool is_idempotent(const struct inflight_slot *s)
