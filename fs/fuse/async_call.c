@@ -2,7 +2,6 @@
 
 #include "engine/base/thread.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
