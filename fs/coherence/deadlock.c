@@ -35,15 +35,12 @@ static bool closes_local_cycle(struct fs *fs, const struct lock_place *last)
 	return false;
 }
 
-/* Mounts of feature level 5 order the requests of different mounts only by session. */
-static bool is_after_origin(struct fs *fs, const struct lock_wait *w, const struct callback *q)
+static bool is_after_origin(const struct lock_place *at, const struct lock_probe *p)
 {
-	const bool has_order =
-		replica_feature_level(fs->replica) >= LOCK_PLACES_LEVEL && w->place.ticket != q->id;
-
-	return has_order || fs->session == q->probe.origin_session
-		       ? w->place.ticket > q->id
-		       : fs->session > q->probe.origin_session;
+	if (p->origin_ticket && at->ticket != p->origin_ticket)
+		return at->ticket > p->origin_ticket;
+	return at->want.session == p->origin_session ? at->want.owner > p->origin_owner
+						     : at->want.session > p->origin_session;
 }
 
 /* The owners in the way of a request: all at a probe's origin; else one, if possible the origin. */
@@ -79,7 +76,7 @@ static bool visit(struct fs *fs, const struct lock_place *at, struct callback q)
 	if (p->hops++ > 2 * CYCLE_MAX)
 		return false;
 	p->lap = checksum_xxh3(step, sizeof step) | 1;
-	if (fs->session == p->origin_session && at->ticket == q.id) {
+	if (fs->session == p->origin_session && at->want.owner == p->origin_owner) {
 		if (p->lap == p->last_lap)
 			return true;
 		p->last_lap = p->hops == 1 ? 0 : p->lap;
@@ -90,6 +87,7 @@ static bool visit(struct fs *fs, const struct lock_place *at, struct callback q)
 	if (p->last_lap && replica_barrier(fs->replica))
 		return false;
 	(void)!object_lock_find(fs->keys, at->id, add_rival, &r, &(struct object_lock){0});
+	q.id = at->id; /* a confined client reaches other mounts only about its files */
 	for (const struct object_lock *l = r.v; l < r.v + r.count; l++) {
 		q.owner = l->owner;
 		if (l->session == fs->session)
@@ -100,28 +98,23 @@ static bool visit(struct fs *fs, const struct lock_place *at, struct callback q)
 	return false;
 }
 
-/* It needs the mutex. */
-static bool holds_range(struct lock_table *t, uint64_t owner)
-{
-	for (const struct holder *h = NULL; (h = holder_next(t, h));)
-		if (h->owner == owner && !h->flock && h->state == HOLDER_HELD)
-			return true;
-	return false;
-}
-
 bool deadlock_check(struct fs *fs, struct lock_wait *w)
 {
 	struct lock_table *t = fs->coherence->locks;
 	const uint64_t owner = w->place.want.owner, now_ms = fs_now_ms(fs);
-	struct callback q = {CALLBACK_PROBE, w->place.ticket, .probe = {fs->session, owner}};
+	struct callback q = {CALLBACK_PROBE, .probe = {fs->session, owner}};
 	bool has_probe;
 
+	if (replica_feature_level(fs->replica) >= LOCK_PLACES_LEVEL)
+		q.probe.origin_ticket = w->place.ticket;
 	mutex_lock(&t->mutex);
 	if ((has_probe = w->probe_count)) {
 		q = w->probes[--w->probe_count];
 	} else if (now_ms >= w->probe_ms) {
 		w->probe_ms = now_ms + DEADLOCK_PROBE_MS;
-		has_probe = w->holds_range = holds_range(t, owner);
+		for (const struct holder *h = NULL; !has_probe && (h = holder_next(t, h));)
+			has_probe = h->owner == owner && !h->flock && h->state == HOLDER_HELD;
+		w->holds_range = has_probe;
 	}
 	w->is_woken |= w->probe_count || now_ms >= w->probe_ms;
 	mutex_unlock(&t->mutex);
@@ -137,7 +130,7 @@ void deadlock_receive(struct fs *fs, const struct callback *q)
 	for (struct lock_wait *w = LIST_FIRST(&t->waits); w; w = LIST_NEXT(w, link)) {
 		if (!is_of(w, q->owner))
 			continue;
-		if (is_after_origin(fs, w, q))
+		if (is_after_origin(&w->place, &q->probe))
 			w->probe_ms = 0;
 		else if (w->probe_count < LOCK_PROBES_MAX)
 			w->probes[w->probe_count++] = *q;

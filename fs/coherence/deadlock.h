@@ -2,8 +2,8 @@
  * deadlock: finding a cycle of owners that wait for each other's fcntl locks.
  *
  * Waiting requests are not replicated, so a cycle is found by a *probe* (edge chasing, after
- * Chandy, Misra and Haas).  It goes from a waiting request, whose ticket is its id, to the holders
- * of the lock, on to the requests which those owners wait in, and so on.
+ * Chandy, Misra and Haas).  It goes from a waiting request to the holders of the lock, on to the
+ * requests which those owners wait in, and so on.
  *
  * A probe takes time, so the owners that it meets need not have waited at once.  It therefore has
  * to meet the same requests in two laps.  A request that is later than the origin sends its own

@@ -15,15 +15,15 @@
 #define PROBE_LEN 50u
 #define ALIVE_MS 500u /* for a slow client; it also has other members ask around a broken link */
 
-static size_t length_of(uint8_t kind)
+static size_t length_of(uint8_t kind, bool has_ticket)
 {
-	return kind == CALLBACK_PROBE ? PROBE_LEN : CALLBACK_LEN;
+	return kind == CALLBACK_PROBE ? PROBE_LEN + (has_ticket ? 8 : 0) : CALLBACK_LEN;
 }
 
 bool callback_send(struct fs *fs, uint64_t session, const struct callback *q, uint8_t *answer)
 {
 	const bool is_about_lock = q->kind <= CALLBACK_FLOCK || q->kind == CALLBACK_PROBE;
-	uint8_t b[PROBE_LEN] = {(uint8_t)q->kind};
+	uint8_t b[PROBE_LEN + 8] = {(uint8_t)q->kind};
 
 	put_le64(b + 1, q->id);
 	put_le64(b + 9, q->owner);
@@ -32,7 +32,8 @@ bool callback_send(struct fs *fs, uint64_t session, const struct callback *q, ui
 	put_le64(b + 33, q->probe.lap);
 	put_le64(b + 41, q->probe.last_lap);
 	b[49] = q->probe.hops;
-	return !replica_ask(fs->replica, session, bytes_of(b, length_of(b[0])),
+	put_le64(b + 50, q->probe.origin_ticket);
+	return !replica_ask(fs->replica, session, bytes_of(b, length_of(*b, get_le64(b + 50))),
 			    is_about_lock ? 0 : ALIVE_MS, answer);
 }
 
@@ -50,12 +51,18 @@ static bool decode(struct bytes b, struct callback *out)
 {
 	const uint8_t *p = b.p;
 
-	if (!b.len || !is_known(*p) || b.len != length_of(*p))
+	if (!b.len || !is_known(*p) || b.len != length_of(*p, b.len > PROBE_LEN))
 		return false;
 	*out = (struct callback){.kind = *p, .id = get_le64(p + 1), .owner = get_le64(p + 9)};
 	if (*p == CALLBACK_PROBE)
-		out->probe = (struct lock_probe){get_le64(p + 17), get_le64(p + 25),
-						 get_le64(p + 33), get_le64(p + 41), p[49]};
+		out->probe = (struct lock_probe){get_le64(p + 17),
+						 get_le64(p + 25),
+						 get_le64(p + 33),
+						 get_le64(p + 41),
+						 p[49],
+						 0};
+	if (b.len > PROBE_LEN)
+		out->probe.origin_ticket = get_le64(p + 50);
 	return true;
 }
 

@@ -43,6 +43,7 @@ struct lock_probe {
 	uint64_t origin_session, origin_owner;
 	uint64_t lap, last_lap; /* hashes of the requests that it has met; 0: none */
 	uint8_t hops;
+	uint64_t origin_ticket; /* from level 6 on; else 0, which is not sent */
 };
 
 struct callback {

@@ -81,6 +81,10 @@ vs_expect 0 '' client_admin web2 sync
 holder_finish web
 holder_saved web2 web
 rm web/web.*
+mkdir web/locks
+python3 "$SRC/tests/mount/client/client_sharing.py" web/locks m1/a/locks 0 a_deadlock_is_refused ||
+	fail "a deadlock with a mount that is not confined"
+rm -r web/locks
 
 vs_expect 1 'Disk quota exceeded' dd if=/dev/urandom of=web/full bs=64k count=200
 rm web/full || fail "cannot delete from a full volume"
