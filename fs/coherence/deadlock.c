@@ -70,7 +70,7 @@ static bool add_rival(void *arg, const struct object_lock *l)
 static bool visit(struct fs *fs, const struct lock_place *at, struct callback q)
 {
 	struct lock_probe *p = &q.probe;
-	const uint64_t step[] = {p->lap, fs->session, at->ticket};
+	const uint64_t step[] = {p->lap, fs->coherence->locks->secret, at->ticket};
 	struct rivals r = {&at->want, p, .most = 1};
 
 	if (p->hops++ > 2 * CYCLE_MAX)

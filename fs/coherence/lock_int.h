@@ -37,6 +37,7 @@ struct lock_table {
 	_Atomic uint32_t count[HOLDER_STATES];
 	_Atomic uint32_t lost_closes; /* of handles that have lost a lock */
 	_Atomic bool reclaiming;
+	uint64_t secret;        /* in the laps of probes, so that no other mount can forge one */
 	struct vfs_handle root; /* of lock_root_take; it is in no list of its inode */
 	struct mutex mutex;     /* of what follows; functions that take a holder need it */
 	struct hash holders;

@@ -15,8 +15,7 @@
 
 /* If the lock epoch has ended, reclaim or lose each lock.  Errors of a proposal. */
 enum vs_err VS_MUST_USE lock_reclaim(struct fs *fs);
-/* VS_ERR_LOST: a loss that is known by now forbids a change of object id, or with 0 of a new one.
- */
+/* VS_ERR_LOST: a known loss forbids a change of object id, or with 0 of a new one. */
 enum vs_err VS_MUST_USE lock_check_lost(struct fs *fs, uint64_t id);
 /* Both of these.  Unless t is NULL, add the condition on the lock epoch. */
 enum vs_err VS_MUST_USE lock_require(struct fs *fs, struct txn *t, uint64_t id);

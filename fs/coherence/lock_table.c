@@ -15,6 +15,7 @@ enum vs_err lock_table_new(struct lock_table **out)
 	if (!t)
 		return VS_ERR_NOMEM;
 	mutex_init(&t->mutex);
+	arc4random_buf(&t->secret, sizeof t->secret);
 	*out = t;
 	return VS_OK;
 }

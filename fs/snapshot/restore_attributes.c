@@ -124,8 +124,7 @@ static enum vs_err copy_xattr(void *arg, struct bytes key, struct bytes value)
 	return err;
 }
 
-/* VS_ERR_BUSY: a program has made or changed it.  A directory that both have is checked by entry.
- */
+/* VS_ERR_BUSY: a program has made or changed it.  A common directory is checked by entry. */
 static enum vs_err check_name(void *arg, struct snapshot_visit *v)
 {
 	struct pair *p = arg;
