@@ -1,6 +1,7 @@
 /* request: dispatching a client's messages, and those that neither read nor change keys. */
 #include "consensus/service/activity.h"
 #include "consensus/service/service_int.h"
+#include "engine/object/object_delegation.h"
 #include "engine/object/object_sharing.h"
 #include "engine/store/store_volume.h"
 
@@ -61,17 +62,20 @@ static enum vs_err serve_ids(struct connection *c, struct reader *r, struct writ
 }
 
 /*
- * A confined client may ask any mount about one of its files.  Other callbacks, whose id is 0 or
- * that of a volume, make a mount work on all its files, and may go only to its fellows.
+ * A confined client may ask any mount about one of its files, and recall its root.  Other
+ * callbacks, whose id is 0 or that of a volume, make a mount work on all its files, and go only to
+ * fellows.
  */
 static bool may_ask(struct connection *c, uint64_t session, struct bytes callback)
 {
 	const uint64_t id = callback.len >= CALLBACK_ID_OFF + 8
 				    ? get_le64((const uint8_t *)callback.p + CALLBACK_ID_OFF)
 				    : 0;
+	const bool is_about_one =
+		id && (id % VOLUME_ID_BLOCK || *(const uint8_t *)callback.p == DELEGATION_CALLBACK);
 	struct session asked;
 
-	return !connection_volume(c) || (id % VOLUME_ID_BLOCK && !connection_admit_id(c, id)) ||
+	return !connection_volume(c) || (is_about_one && !connection_admit_id(c, id)) ||
 	       (!session_get(c->service->keys, session, &asked) &&
 		asked.peer.volume == c->session.peer.volume);
 }

@@ -52,6 +52,8 @@ uint8_t broadcast_answer(struct fs *fs, const struct callback *q)
 
 	if (q->kind == CALLBACK_HOLDS)
 		return notify_is_known(fs, q->id) ? HOLDER_YES : HOLDER_NO;
+	if (q->id % VOLUME_ID_BLOCK) /* as a file, by which a confined client reaches any mount */
+		return ANSWER_NONE;
 	mutex_lock(&r->mutex);
 	request = find_or_queue(r, q);
 	if (request && request->state == BROADCAST_QUEUED)
