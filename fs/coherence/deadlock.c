@@ -102,7 +102,7 @@ bool deadlock_check(struct fs *fs, struct lock_wait *w)
 {
 	struct lock_table *t = fs->coherence->locks;
 	const uint64_t owner = w->place.want.owner, now_ms = fs_now_ms(fs);
-	struct callback q = {CALLBACK_PROBE, .probe = {fs->session, owner}};
+	struct callback q = {CALLBACK_PROBE, .probe = {fs->session, owner, .hops = 0}};
 	bool has_probe;
 
 	if (replica_feature_level(fs->replica) >= LOCK_PLACES_LEVEL)
