@@ -94,7 +94,7 @@ enum vs_err VS_MUST_USE staging_get_role(struct keyspace *live, uint64_t copy, u
 					 enum staging_role *out);
 /* Whether two directories may admit different users. */
 enum vs_err VS_MUST_USE staging_compare_access(struct keyspace *const view[2],
-					       const struct snapshot_file f[2], bool *differ);
+					       const struct snapshot_file *f, bool *differ);
 /* Add the marking of a directory that exists and is not marked, for the live directory id. */
 void staging_txn_mark(struct txn *t, uint64_t dir, uint64_t id, bool has_same_access);
 /* Add that nothing is left to do for a marked directory. */
